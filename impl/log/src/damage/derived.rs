@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use kraftig_spec::producer::{Producers, State};
+use kraftig_spec::producer::{Entry, Producers, State};
 use kraftig_wire::batch::StoredHeader;
 
 use crate::disk::{self, DiskError};
@@ -70,6 +70,7 @@ impl IndexCheck {
 pub(super) struct AbortReplay {
     state: State,
     aborted: Vec<AbortedTransaction>,
+    expiring: Vec<AbortedTransaction>,
 }
 
 impl AbortReplay {
@@ -86,13 +87,15 @@ impl AbortReplay {
             && header.record_count > 0
             && let Some(entry) = producer_entry(header, &batch.bytes)
         {
-            self.aborted.extend(self.state.apply(&entry, header.base_offset));
+            let aborted = self.state.apply(&entry, header.base_offset);
+            self.aborted.extend(aborted);
+            self.expiring.extend(aborted.filter(|_| header.delete_horizon().is_some()));
         }
     }
 
     /// `is_exact`: the replay has seen the beginning of each transaction.
     pub(super) fn finish(self, is_exact: bool) -> Aborts {
-        Aborts { found: self.aborted, is_exact }
+        Aborts { found: self.aborted, expiring: self.expiring, is_exact }
     }
 }
 
@@ -100,6 +103,9 @@ impl AbortReplay {
 #[derive(Debug, Default)]
 pub(super) struct Aborts {
     found: Vec<AbortedTransaction>,
+    /// Those whose marker has a delete horizon: the compaction of some replica has found no batch
+    /// of them, and has removed them from its index.
+    expiring: Vec<AbortedTransaction>,
     /// Whether their first offsets are certain. Otherwise they may have begun earlier.
     is_exact: bool,
 }
@@ -119,6 +125,33 @@ impl Aborts {
 }
 
 impl Log {
+    /// Returns whether `index` has the `aborts`, except those that a compaction has removed. A
+    /// producer snapshot still shows such a transaction as open.
+    pub(super) fn has_aborts(&mut self, index: &[AbortedTransaction], mut aborts: Aborts) -> bool {
+        for one in &aborts.expiring {
+            let is_listed = index.binary_search_by_key(&one.last_offset, |it| it.last_offset);
+            if is_listed.is_err() && !self.may_have_batch_of(one) {
+                aborts.found.retain(|it| it.last_offset != one.last_offset);
+            }
+        }
+        aborts.are_in(index)
+    }
+
+    /// Returns `false` if it is certain that no batch of a transaction remains before its marker.
+    fn may_have_batch_of(&mut self, transaction: &AbortedTransaction) -> bool {
+        let first = transaction.first_offset.max(self.segments[0].base);
+        let offsets = first..transaction.last_offset;
+        if self.has_remote_part() || self.check_no_hole(offsets.clone()).is_err() {
+            return true;
+        }
+        let mut has_batch = false;
+        let visited = self.visit_entries(offsets, &mut |entry, offset| {
+            has_batch |= offset >= first
+                && matches!(entry, Entry::Batch(it) if it.producer_id == transaction.producer_id);
+        });
+        has_batch || visited.is_err()
+    }
+
     /// Rebuilds the aborted transactions of the segment at `index`, without a change of the
     /// producers. Returns `false` if a hole prevents that: the log then lacks its producers, and a
     /// failed read of the file returns [`LogError::Hole`] until the hole is gone.

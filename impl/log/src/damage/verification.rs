@@ -170,7 +170,8 @@ impl Log {
             findings.new_holes = self.adopt(index, survey)?;
         }
         let stored = unless_lost(self.transactions.of_segment(&self.directory, base))?.flatten();
-        if !stored.is_some_and(|stored| aborts.are_in(&stored)) && self.rebuild_aborted(index)? {
+        let has_aborts = stored.is_some_and(|stored| self.has_aborts(&stored, aborts));
+        if !has_aborts && self.rebuild_aborted(index)? {
             findings.rebuilt.push(transactions::path(&self.directory, base));
         }
         let segment = &mut self.segments[index];

@@ -3,6 +3,7 @@
 
 mod power_loss;
 mod purges;
+mod verification;
 
 use std::collections::BTreeMap;
 use std::fs;
