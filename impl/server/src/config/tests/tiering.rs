@@ -119,6 +119,21 @@ fn a_controller_needs_no_store() {
 }
 
 #[test]
+fn a_controller_refuses_credentials_in_a_url() {
+    let controller = "process.roles=controller\nlisteners=CONTROLLER://:9093\n";
+    assert_eq!(with(&format!("{controller}{BUCKET}")).unwrap().tiering, None);
+    for (key, value) in [
+        (URL, "s3://id:hunter2@b"),
+        (URL, "s3://b?secret=hunter2"),
+        ("rsm.config.storage.s3.endpoint.url", "http://id:hunter2@localhost"),
+    ] {
+        let error = with(&format!("{controller}{key}={value}")).expect_err(value);
+        assert_eq!(error.key, key, "{error}");
+        assert!(!error.to_string().contains("hunter2"), "{error}");
+    }
+}
+
+#[test]
 fn quotas_change_while_the_node_runs() {
     let key = "remote.log.manager.copy.max.bytes.per.second";
     let of_all = Properties::from([(key.to_owned(), "7".to_owned())]);

@@ -73,6 +73,7 @@ impl TieringConfig {
     /// Returns `None` without tiered storage, and for a dedicated controller, which uses no store.
     pub(super) fn new(config: &Config) -> Result<Option<Self>, ConfigError> {
         let values = &config.values;
+        place::check_urls(values)?;
         let is_enabled = values.boolean(ENABLE);
         if !is_enabled && values.is_set(URL) {
             let rule = format!("{URL} enables tiered storage, but {ENABLE} disables it.");

@@ -78,13 +78,7 @@ fn location(values: &Values) -> Result<(Location, String), ConfigError> {
             error(values, ENABLE, "Tiered storage is enabled, but no key names its store.", way_out)
         });
     };
-    let (location, in_url) = parse_url(url).ok_or_else(|| {
-        let rule = format!("{URL} must be s3://BUCKET, s3://BUCKET/PREFIX or file:///DIRECTORY.");
-        let way_out = format!(
-            "Correct it. Credentials belong in {KEY_ID} and {SECRET}, a host in {ENDPOINT}."
-        );
-        config_error(URL, Some(shown(url)), rule, way_out)
-    })?;
+    let (location, in_url) = parse_url(url).ok_or_else(|| invalid_url(url))?;
     // Kafka ignores the URL. With the same file, it would not find the objects.
     let has_prefix = of_plugin.is_some() || values.is_set(PREFIX);
     let is_other_prefix = has_prefix && !in_url.is_empty() && in_url != prefix;
@@ -93,6 +87,25 @@ fn location(values: &Values) -> Result<(Location, String), ConfigError> {
         return Err(error(values, URL, rule, format!("Remove {URL}, or these keys.")));
     }
     Ok((location, if in_url.is_empty() { prefix.to_owned() } else { in_url }))
+}
+
+fn invalid_url(url: &str) -> ConfigError {
+    let rule = format!("{URL} must be s3://BUCKET, s3://BUCKET/PREFIX or file:///DIRECTORY.");
+    let way_out =
+        format!("Correct it. Credentials belong in {KEY_ID} and {SECRET}, a host in {ENDPOINT}.");
+    config_error(URL, Some(shown(url)), rule, way_out)
+}
+
+/// Refuses credentials in a URL, also on a node that uses no store. These keys are not sensitive,
+/// so their values are in the trace of a controller.
+pub(super) fn check_urls(values: &Values) -> Result<(), ConfigError> {
+    if let Some(url) = values.text(URL).filter(|url| parse_url(url).is_none()) {
+        return Err(invalid_url(url));
+    }
+    if values.text(ENDPOINT).is_some_and(has_secret) {
+        endpoint(values)?;
+    }
+    Ok(())
 }
 
 fn plugin_location(values: &Values) -> Result<Option<Location>, ConfigError> {
