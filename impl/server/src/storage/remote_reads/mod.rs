@@ -7,7 +7,7 @@
 mod tests;
 mod window;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -52,6 +52,8 @@ type Start = (Key, i64);
 struct State {
     windows: BTreeMap<Start, Cached>,
     requests: BTreeMap<Start, Request>,
+    /// The partitions with a reader that has found the queue of downloads full.
+    refused: BTreeSet<Key>,
     searches: VecDeque<Search>,
     /// Maximum number of queued downloads, and of queued searches.
     max_pending: usize,
@@ -206,6 +208,14 @@ impl RemoteReads {
         Some(RemoteJob::Download(request.download))
     }
 
+    /// Returns the partitions whose readers must be notified to repeat their requests. That waits
+    /// until half of the queue is free, so that not each download wakes all of them.
+    pub(crate) fn take_refused(&self) -> BTreeSet<Key> {
+        let mut state = lock(&self.state);
+        let has_space = state.queued(Stage::Needed) <= state.max_pending / 2;
+        if has_space { std::mem::take(&mut state.refused) } else { BTreeSet::new() }
+    }
+
     /// Stores the result of a download. It has no window if its offset is no longer remote.
     pub(crate) fn finish(&self, download: Download, result: Result<Option<Window>, ErrorCode>) {
         let (start, now) = ((download.key, download.offset), Instant::now());
@@ -279,6 +289,11 @@ impl State {
         false
     }
 
+    /// Returns the number of queued downloads that are at least as urgent as `stage`.
+    fn queued(&self, stage: Stage) -> usize {
+        self.requests.values().filter(|it| it.stage <= stage).count()
+    }
+
     /// Queues a download, or makes it more urgent. Returns whether that has happened. If the queue
     /// is full, the next read repeats the request.
     fn request(&mut self, download: Download, stage: Stage) -> Result<bool, ErrorCode> {
@@ -293,7 +308,10 @@ impl State {
             Some((Stage::Ahead, ..)) if stage == Stage::Ahead => return Ok(false),
             _ => {}
         }
-        if self.requests.values().filter(|it| it.stage <= stage).count() >= self.max_pending {
+        if self.queued(stage) >= self.max_pending {
+            if stage == Stage::Needed {
+                self.refused.insert(download.key);
+            }
             return Ok(false);
         }
         let position = download.position.or(known.and_then(|(.., position)| position));

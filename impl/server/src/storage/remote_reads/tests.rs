@@ -126,6 +126,19 @@ async fn the_queue_is_limited_and_waiting_readers_are_first() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_refused_reader_is_notified_when_half_of_the_queue_is_free() {
+    let reads = opened(4);
+    for offset in [10, 20, 30, 40, 50] {
+        records(&reads, query(offset, 1));
+    }
+    let notified = [(); 3].map(|()| {
+        begin(&reads).unwrap();
+        reads.take_refused().contains(&KEY)
+    });
+    assert_eq!(notified, [false, true, false]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_window_is_not_used_for_another_history() {
     let reads = opened(10);
     store(&reads, window(0..10));

@@ -102,6 +102,10 @@ impl Downloader {
     async fn dispatch(self: Arc<Self>) {
         let mut jobs = JoinSet::new();
         loop {
+            let refused = self.reads().take_refused();
+            for partition in self.tiering.broker.replicas.hosted_partitions(refused) {
+                partition.wake();
+            }
             if jobs.len() == MAX_JOBS {
                 jobs.join_next().await;
             }
