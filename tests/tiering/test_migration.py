@@ -8,11 +8,13 @@ import pytest
 from tests.harness.assertions import eq
 from tests.harness.cluster import Cluster
 from tests.harness.programs import KRAFTIG, LATEST_KAFKA, run
-from tests.harness.waiting import until
+from tests.harness.waiting import LIMIT_S, until
 from tests.kafka.apache.plugin import plugin_keys
 from tests.kafka.mixed.test_migration import SMALL_JVM
 from tests.tiering.topic import LOG_START, MIB, NAME, Topic, broker_keys
 
+# By default, Kafka discards a remote read after 500 ms, and exits if it cannot create its metadata topic within 2 minutes.
+PATIENT = {"remote.fetch.max.wait.ms": 20_000, "rlmm.config.remote.log.metadata.initialization.retry.max.timeout.ms": LIMIT_S * 1000}
 # Options with which the plugin writes objects and keys that kraftig only reads.
 COMPRESSED = {"rsm.config.compression.enabled": "true", "rsm.config.chunk.size": 300_000, "rsm.config.key.prefix": "old/",
               "rsm.config.custom.metadata.fields.include": "REMOTE_SIZE,OBJECT_PREFIX,OBJECT_KEY"}
@@ -44,7 +46,7 @@ def uploads_of(root, node):
 def test_replacing_all_nodes_and_back_loses_nothing(tmp_path, monkeypatch, options):
     monkeypatch.setenv("KAFKA_VERSION", LATEST_KAFKA)
     (root := tmp_path / "remote").mkdir()
-    cluster = Cluster(tmp_path, combined="aaa", **plugin_keys(root) | broker_keys(3) | options)
+    cluster = Cluster(tmp_path, combined="aaa", **plugin_keys(root) | broker_keys(3) | PATIENT | options)
     for node in cluster.nodes.values():
         node.env = SMALL_JVM
     with ThreadPoolExecutor() as pool:
