@@ -67,7 +67,8 @@ impl Log {
     /// the batches after it. Rebuilds the indexes of aborted transactions from the segment at
     /// `rebuild_from` or the first damaged one on. Removes obsolete snapshots.
     ///
-    /// The manifest notes a replay across a hole, until a later call has repeated it without one.
+    /// The manifest notes a replay that lacks batches, because of a hole or because they are only
+    /// in tiered storage, until a later call has repeated it without needing them.
     pub(crate) fn load_producers(&mut self, rebuild_from: i64) -> Result<(), LogError> {
         self.transactions = Transactions::default();
         self.snapshot = None;
@@ -95,7 +96,8 @@ impl Log {
         }
         self.producers.restore(known, from);
         self.inspect_from(from)?;
-        let lacks_batches = has_hole(self.holes(), from..self.end);
+        let lacks_batches = has_hole(self.holes(), from..self.end)
+            || self.snapshot.is_none() && self.may_abort_remote_records()?;
         if lacks_batches {
             // The replay writes snapshots, which a later start must not use.
             self.lack_producers(from)?;
@@ -126,7 +128,7 @@ impl Log {
         })
     }
 
-    /// Rebuilds the producers and transactions if they were replayed across holes that are gone.
+    /// Rebuilds the producers and transactions if they may be wrong, unless a hole prevents it.
     pub(crate) fn restore_producers(&mut self) -> Result<(), LogError> {
         match self.manifest().lacks_producers {
             Some(from) if !has_hole(self.holes(), from..self.end) => {

@@ -23,7 +23,8 @@ pub struct Condition {
     pub end: Offset,
     /// Whether it has [`Holes`](super::Holes).
     pub has_holes: bool,
-    /// Whether the state of its producers and transactions was rebuilt across a hole.
+    /// Whether the state of its producers and transactions was rebuilt across a hole, or without
+    /// the batches of an aborted transaction that are only in tiered storage.
     pub lacks_producers: bool,
     /// What it had before it lost its end.
     pub lost_end: Option<LostEnd>,

@@ -41,7 +41,8 @@ pub(crate) struct Manifest {
     /// The recovery point before the end was lost. The high watermark is stored less often, so
     /// clients may have seen the offsets up to here.
     pub(crate) was_flushed: Option<i64>,
-    /// The first segment whose producers and transactions were replayed across a hole.
+    /// The first segment whose producers and transactions were replayed across a hole, or without
+    /// the remote batches of an aborted transaction.
     pub(crate) lacks_producers: Option<i64>,
     /// The last offset at which the leader epoch has decreased. The stored epochs may contradict
     /// earlier batches.

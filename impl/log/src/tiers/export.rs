@@ -169,12 +169,15 @@ impl Log {
         let (base, end) = (upload.segment.base.0, upload.segment.end.0);
         let index = self.segment_at(base);
         let local = self.local_segment(index)?;
+        // Without a hole, no repair can bring the producers back, so an only replica must not wait.
+        let awaits_producers = !self.holes().is_empty()
+            && self.manifest().lacks_producers.is_some_and(|from| from < end);
         let is_ready = local == LocalSegment { newest_ms: local.newest_ms, ..upload.segment }
             && !local.has_hole
             && index + 1 < self.segments.len()
             && end <= self.flushed
             && self.segments[index].is_verified()
-            && self.manifest().lacks_producers.is_none_or(|from| from >= end);
+            && !awaits_producers;
         if !is_ready {
             return Ok(None);
         }

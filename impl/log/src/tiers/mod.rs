@@ -6,9 +6,11 @@
 mod export;
 mod restart;
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use kraftig_spec::partition::Epochs;
+use kraftig_spec::producer::Entry;
 use kraftig_spec::tiering::{Lineage, LocalSegment};
 use kraftig_spec::types::Offset;
 
@@ -101,6 +103,38 @@ impl Log {
             }
         }
         self.raise_starts(self.log_start(), start, now)
+    }
+
+    /// Returns whether a local marker aborts a transaction that may have remote records, and logs
+    /// that. For a replay without a snapshot, which would not list these records as aborted. The
+    /// log must have no hole.
+    pub(crate) fn may_abort_remote_records(&mut self) -> Result<bool, LogError> {
+        if !self.has_remote_part() {
+            return Ok(false);
+        }
+        // For each producer, whether its current transaction is known to begin in this log.
+        let mut begins_here = BTreeMap::new();
+        let mut last = None;
+        self.visit_entries(self.start..self.end, &mut |entry, offset| match entry {
+            Entry::Batch(batch) => {
+                begins_here.entry(batch.producer_id).or_insert(batch.first_sequence == 0);
+            }
+            Entry::Marker(marker) => {
+                if begins_here.insert(marker.producer_id, true) != Some(true) && marker.aborts {
+                    last = Some(offset);
+                }
+            }
+        })?;
+        if let Some(offset) = last {
+            tracing::error!(
+                "{} has no producer snapshot at its local start {}, and the transaction that is \
+                 aborted at offset {offset} may begin before. The replica counts as damaged until \
+                 local retention has deleted that offset, or until you replace it",
+                self.directory.display(),
+                self.start
+            );
+        }
+        Ok(last.is_some())
     }
 
     /// Starts a new segment, unless the active one is empty.

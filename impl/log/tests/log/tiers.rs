@@ -335,6 +335,36 @@ fn a_transaction_may_begin_before_the_local_start() {
 }
 
 #[test]
+fn a_log_without_its_first_snapshot_lacks_producers_if_it_may_abort_remote_records() {
+    let (abort, commit) = (0, 1);
+    for (sequence, kind, is_lacking) in [(2, abort, true), (2, commit, false), (0, abort, false)] {
+        let disk = mount("lost-snapshot");
+        let mut log = create(&disk);
+        log.append(&of_producer(&batch(0, 2, 0, 5), 1, 0, TRANSACTIONAL), 0).unwrap();
+        log.roll_active(0).unwrap();
+        log.raise_local_start(2, 0).unwrap();
+        store_starts(&mut log).unwrap();
+        // Only a new producer begins at sequence number 0.
+        let producer = if sequence == 0 { 2 } else { 1 };
+        log.append(&of_producer(&batch(2, 1, 0, 5), producer, sequence, TRANSACTIONAL), 0).unwrap();
+        let mut marker = BatchBuilder::new_control(3, 0, 5);
+        marker.push(Some(&[0, 0, 0, kind]), Some(&[0, 0, 0, 0, 0, 9]));
+        let marker = of_producer(&marker.build(), producer, -1, TRANSACTIONAL | CONTROL);
+        log.append(&marker, 0).unwrap();
+        log.flush(0).unwrap();
+        drop(log);
+        disk::remove(&file(&disk, 2, "snapshot")).unwrap();
+
+        let mut log = open(&disk, Known::default());
+        assert_eq!(log.condition().lacks_producers, is_lacking, "{sequence} {kind}");
+        log.roll_active(0).unwrap();
+        log.raise_local_start(4, 0).unwrap();
+        store_starts(&mut log).unwrap();
+        assert!(!log.condition().lacks_producers, "the store has the marker");
+    }
+}
+
+#[test]
 fn a_slice_in_memory_is_read_and_sent_like_one_of_a_file() {
     let disk = mount("slice");
     let bytes = Bytes::from(content(&mut filled(&disk)));
