@@ -77,8 +77,8 @@ pub(crate) use flush::flush;
 pub(crate) use kraftig_spec::partition::{Isolation, Reader};
 pub(crate) use observe::{describe_batches, trace_shutdown_files};
 pub(crate) use partition::{
-    Aborts, Appended, Commit, Extent, FetchPosition, Figures, Located, Next,
-    Offered, Partition, Readable, ReplicaFetch, Source, Taken, Visible, Waiter, Wanted,
+    Aborts, Appended, Commit, Extent, FetchPosition, Figures, Located, Next, Offered, Partition,
+    Readable, ReplicaFetch, Source, Taken, Visible, Waiter, Wanted,
 };
 pub use recovery::OpenError;
 pub(crate) use recovery::holds_replica;
