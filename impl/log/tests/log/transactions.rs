@@ -310,6 +310,7 @@ fn an_index_that_a_hole_keeps_from_being_rebuilt_counts_as_that_hole() {
         let replica = Replica::new(small());
         let mut log = long_log(&replica);
         let expected = seen(&mut log);
+        log.flush(0).unwrap();
         let names = crate::common::listing(&replica.path());
         let (name, _) = names.iter().find(|(name, _)| name.ends_with(".txnindex")).unwrap();
         let (index, base) = (replica.file(name), name[..20].parse::<i64>().unwrap());
