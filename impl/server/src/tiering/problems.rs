@@ -10,6 +10,8 @@ use crate::warnings::Occasionally;
 
 /// An error that was not repeated for this time has passed: nothing needs the failed call any more.
 const MAX_AGE: Duration = Duration::from_mins(5);
+/// The same for a segment that cannot be read. Its clients retry much more often.
+const MAX_UNREADABLE_AGE: Duration = Duration::from_secs(30);
 
 /// What has failed. A success of the same activity ends its error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,6 +26,8 @@ pub(super) enum Activity {
 #[derive(Debug, Default)]
 pub(super) struct Problems {
     current: BTreeMap<Activity, Problem>,
+    /// The last read of a missing or damaged segment. Downloads of other segments do not end it.
+    unreadable: Option<(String, Instant)>,
     /// Limits the log while successes and failures alternate.
     limit: Occasionally,
 }
@@ -82,16 +86,22 @@ impl Problems {
         self.current.insert(activity, Problem { text, failure, at: Instant::now(), is_logged });
     }
 
+    /// Notes that a segment is missing or damaged. It is not logged.
+    pub(super) fn note_unreadable(&mut self, text: String) {
+        self.unreadable = Some((text, Instant::now()));
+    }
+
     pub(super) fn end(&mut self, activity: Activity) {
         if self.current.remove(&activity).is_some_and(|problem| problem.is_logged) {
             tracing::info!("This broker can {} again", activity.verb());
         }
     }
 
-    /// Returns the error of the first activity that has one.
+    /// Returns the error of the first activity that has one, or else that of a segment.
     pub(super) fn current(&self) -> Option<String> {
         let problem = self.current.values().find(|problem| problem.at.elapsed() < MAX_AGE);
-        problem.map(|problem| problem.text.clone())
+        let unreadable = self.unreadable.as_ref().filter(|it| it.1.elapsed() < MAX_UNREADABLE_AGE);
+        problem.map(|problem| &problem.text).or(unreadable.map(|(text, _)| text)).cloned()
     }
 }
 
@@ -113,6 +123,16 @@ mod tests {
         assert_eq!(problems.current(), None);
         problems.note(Activity::Download, Some(&refused()));
         tokio::time::sleep(MAX_AGE).await;
+        assert_eq!(problems.current(), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_unreadable_segment_is_reported_while_other_downloads_succeed() {
+        let mut problems = Problems::default();
+        problems.note_unreadable("damaged".to_owned());
+        problems.note(Activity::Download, None);
+        assert_eq!(problems.current().as_deref(), Some("damaged"));
+        tokio::time::sleep(MAX_UNREADABLE_AGE).await;
         assert_eq!(problems.current(), None);
     }
 

@@ -18,7 +18,7 @@ use kraftig_host::clock::Instant;
 use kraftig_host::sync::lock;
 use kraftig_host::task::spawn_in;
 use kraftig_spec::types::Offset;
-use kraftig_tiering::StoreError;
+use kraftig_tiering::{Failure, StoreError};
 use kraftig_wire::ErrorCode;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
@@ -153,6 +153,17 @@ impl Downloader {
             return *error;
         }
         self.tiering.counters.failed_fetches.fetch_add(1, Ordering::Relaxed);
+        if matches!(
+            problem,
+            Problem::Damaged(..)
+                | Problem::Store(StoreError {
+                    failure: Failure::NotFound | Failure::Unreadable,
+                    ..
+                })
+        ) {
+            let text = format!("Cannot read {topic}-{partition}: {problem}");
+            lock(&self.tiering.problems).note_unreadable(text);
+        }
         // `Tiering::note` has logged an error of the store.
         if !matches!(problem, Problem::Store(_)) {
             warn_occasionally!("Cannot read {topic}-{partition}: {problem}. Its clients retry");
