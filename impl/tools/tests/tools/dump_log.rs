@@ -91,6 +91,15 @@ fn files_that_are_not_logs_are_refused() {
 }
 
 #[test]
+fn the_object_of_a_remote_segment() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("00000000000000000007-6h-S5yi1QmGWRkhe3q3dhA.log");
+    fs::write(&file, b"").unwrap();
+    let output = dump(&file, &[]);
+    assert!(text(&output.stdout).contains("Log starting offset: 7\n"), "{output:?}");
+}
+
+#[test]
 fn records_of_internal_topics() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("0.log");

@@ -117,10 +117,10 @@ impl DumpLog {
     }
 }
 
-/// Returns the offset in the file's name.
+/// Returns the offset in the file's name. In that of a remote segment, a dash and an id follow it.
 fn base_offset(path: &Path) -> Result<i64, Failure> {
     let stem = path.file_name().and_then(OsStr::to_str).unwrap_or_default();
-    let stem = stem.split('.').next().unwrap_or_default();
+    let stem = stem.split(['.', '-']).next().unwrap_or_default();
     stem.parse().map_err(|_| {
         Failure(format!("{}: the name of a segment's file begins with an offset", path.display()))
     })
