@@ -42,6 +42,14 @@ def free_ports(n):
     raise OSError(f"no {n} free ports")
 
 
+def adjacent_ports():
+    """Returns a loopback port and the next one, which are reserved for this test."""
+    while True:
+        [port] = free_ports(1)
+        if port + 1 in _not_handed_out() and _reserved(port + 1):
+            return port, port + 1
+
+
 def wait_for_ports(*ports):
     """Reserves specific ports. Waits while another test uses them."""
     end = time.monotonic() + LIMIT_S
