@@ -382,7 +382,7 @@ impl ReplicaManager {
             let topic: Arc<str> = topic.into();
             for (index, found) in replicas {
                 directory.preserve_checkpoints(topic.clone(), index);
-                if let Some(Err(error)) = found.log.ok().map(|log| log.close(now_ms())) {
+                if let Err(error) = found.close(now_ms()) {
                     directory.fail(&error);
                 }
             }

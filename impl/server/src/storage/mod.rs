@@ -67,7 +67,7 @@ use directory::LogDirectory;
 use housekeeping::Intervals;
 use location::Candidates;
 use moves::Moves;
-use recovery::{Contents, Found, Opening, Replicas};
+use recovery::{Contents, Opening, Replicas};
 use scrub::Scrub;
 use topic_config::TopicConfig;
 
@@ -446,12 +446,12 @@ impl ReplicaManager {
                     lock(&self.unrecovered).insert(directory.path.to_path_buf());
                 }
                 let logs = found.replicas.into_values().flat_map(BTreeMap::into_values);
-                for Found { log, gap, .. } in logs {
+                for replica in logs {
                     // A start after a clean shutdown would not find the gap.
-                    if gap.is_some() {
+                    if replica.gap.is_some() {
                         lock(&self.unrecovered).insert(directory.path.to_path_buf());
                     }
-                    if let Ok(Err(e)) = log.map(|log| log.close(now)) {
+                    if let Err(e) = replica.close(now) {
                         directory.fail(&e);
                     }
                 }

@@ -310,6 +310,15 @@ impl Found {
         Ok(())
     }
 
+    /// Closes a log that was never served. One with a gap is not flushed: that would list its
+    /// segments in the manifest, and the next start would take the gap for the work of compaction.
+    pub(super) fn close(self, now: i64) -> Result<(), LogError> {
+        match self.log {
+            Ok(log) if self.gap.is_none() => log.close(now),
+            _ => Ok(()),
+        }
+    }
+
     pub(super) fn is_spare(&self) -> bool {
         matches!(self.log, Err(Unusable::SpareDuplicate))
     }

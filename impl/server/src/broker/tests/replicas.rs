@@ -506,6 +506,8 @@ async fn only_a_follower_truncates_at_a_gap_between_segments() {
         let mut later = batch(1);
         set_base_offset_and_epoch(&mut later, 4, 6).unwrap();
         std::fs::write(left.path().join("r-0/00000000000000000004.log"), later).unwrap();
+        // A start that ends before it has the metadata decides nothing.
+        assert!(super::open(left.path(), false).close().is_empty());
         let node = node.on_what_is_left(left);
         assert_eq!(partition(&node).take_log().unwrap().end_offset(), end);
     }
