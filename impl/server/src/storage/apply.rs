@@ -287,7 +287,7 @@ impl ReplicaManager {
                 }
                 found.replicas
             };
-            Self::leave(directory, left);
+            self.leave(directory, left);
         }
         strays
     }
@@ -365,6 +365,11 @@ impl ReplicaManager {
             && let Err(error) = replica.truncate_at_gap()
         {
             directory.fail(&error);
+            // A lack of descriptors or space leaves the directory in use.
+            if replica.log.as_ref().is_ok_and(|log| Some(log.end_offset()) > replica.gap) {
+                lock(&self.unrecovered).insert(directory.path.to_path_buf());
+                replica.log = Err(Unusable::Untruncated(error));
+            }
         }
         match replica.log {
             Ok(log) => (directory.clone(), Some((Box::new(log), replica.high_watermark))),
@@ -377,15 +382,24 @@ impl ReplicaManager {
 
     /// Closes replicas without renaming them, and preserves their checkpoints for a node that knows
     /// them.
-    fn leave(directory: &LogDirectory, replicas: recovery::Replicas) {
+    fn leave(&self, directory: &LogDirectory, replicas: recovery::Replicas) {
         for (topic, replicas) in replicas {
             let topic: Arc<str> = topic.into();
             for (index, found) in replicas {
                 directory.preserve_checkpoints(topic.clone(), index);
-                if let Err(error) = found.close(now_ms()) {
-                    directory.fail(&error);
-                }
+                self.close_found(directory, found, now_ms());
             }
+        }
+    }
+
+    /// Closes a log that was never served. One with a gap is not flushed: that would list its
+    /// segments in the manifest, and the next start would take the gap for the work of compaction.
+    pub(super) fn close_found(&self, directory: &LogDirectory, found: Found, now: i64) {
+        if found.gap.is_some() {
+            // A start after a clean shutdown would not find the gap either.
+            lock(&self.unrecovered).insert(directory.path.to_path_buf());
+        } else if let Ok(Err(error)) = found.log.map(|log| log.close(now)) {
+            directory.fail(&error);
         }
     }
 

@@ -279,6 +279,9 @@ impl ReplicaManager {
             self.add_strays(directory, contents.strays);
         }
         if opening.is_out_of_descriptors() {
+            // The logs that were recovered are dropped without a flush, and may have gaps.
+            let crashed = self.directories.iter().zip(&self.clean).filter(|(_, clean)| !**clean);
+            lock(&self.unrecovered).extend(crashed.map(|(it, _)| it.path.to_path_buf()));
             let limit = getrlimit(Resource::Nofile).current.unwrap_or_default();
             return Err(OpenError::OutOfDescriptors { partitions, limit });
         }
@@ -447,13 +450,7 @@ impl ReplicaManager {
                 }
                 let logs = found.replicas.into_values().flat_map(BTreeMap::into_values);
                 for replica in logs {
-                    // A start after a clean shutdown would not find the gap.
-                    if replica.gap.is_some() {
-                        lock(&self.unrecovered).insert(directory.path.to_path_buf());
-                    }
-                    if let Err(e) = replica.close(now) {
-                        directory.fail(&e);
-                    }
+                    self.close_found(directory, replica, now);
                 }
             }
         }

@@ -70,6 +70,10 @@ pub(super) enum Unusable {
         .path.display()
     )]
     StrayWaits { path: PathBuf },
+    #[error(
+        "it may lack records after a power loss, and cannot be truncated: {0}. Correct that, and restart the node"
+    )]
+    Untruncated(LogError),
 }
 
 /// Whether an error concerns only the files that it names. Other errors mean a disk failure or a
@@ -308,15 +312,6 @@ impl Found {
             log.truncate_to(gap, now_ms())?;
         }
         Ok(())
-    }
-
-    /// Closes a log that was never served. One with a gap is not flushed: that would list its
-    /// segments in the manifest, and the next start would take the gap for the work of compaction.
-    pub(super) fn close(self, now: i64) -> Result<(), LogError> {
-        match self.log {
-            Ok(log) if self.gap.is_none() => log.close(now),
-            _ => Ok(()),
-        }
     }
 
     pub(super) fn is_spare(&self) -> bool {

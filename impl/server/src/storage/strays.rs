@@ -47,7 +47,8 @@ pub(super) fn store_offsets(
 ) -> Result<(), LogError> {
     let flushed = log.flush(now_ms())?;
     let mut offsets = vec![
-        (RECOVERY_POINT, 0, flushed),
+        // If the node crashes while it takes the stray back, the next start finds the gap again.
+        (RECOVERY_POINT, 0, gap.unwrap_or(flushed)),
         (LOG_START, 0, log.log_start()),
         (HIGH_WATERMARK, 0, high_watermark),
     ];

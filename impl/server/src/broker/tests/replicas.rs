@@ -508,6 +508,13 @@ async fn only_a_follower_truncates_at_a_gap_between_segments() {
         std::fs::write(left.path().join("r-0/00000000000000000004.log"), later).unwrap();
         // A start that ends before it has the metadata decides nothing.
         assert!(super::open(left.path(), false).close().is_empty());
+        // Nor does one that cannot read all of it.
+        let (mut partial, reason) = (Image::default(), controller::ReplayFault::Unknown(9));
+        let error = controller::ReplayError { offset: partial.end, api_key: 0, reason };
+        partial.unreplayed = Some(Arc::new(error));
+        let replicas = super::open(left.path(), false);
+        replicas.apply(&Image::default(), &partial);
+        assert!(replicas.close().is_empty());
         let node = node.on_what_is_left(left);
         assert_eq!(partition(&node).take_log().unwrap().end_offset(), end);
     }
