@@ -99,7 +99,7 @@ impl<'a> Loader<'a> {
                 self.salvage(&mut segment, next_base, is_safe)?
             };
             self.end = self.end.max(end);
-            let unflushed = known.recovery_point.max(known.start_offset);
+            let unflushed = known.recovery_point.max(known.start_offset).max(self.manifest.start);
             if self.recovery.damage.is_none()
                 && next_base.is_some_and(|next| (unflushed..next).contains(&self.end))
             {
