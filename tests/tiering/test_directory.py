@@ -8,6 +8,7 @@ from confluent_kafka import Producer
 from tests.harness.assertions import eq, has
 from tests.harness.cluster import Cluster
 from tests.harness.metrics import scrape
+from tests.harness.node_client import fetch_fields
 from tests.harness.ports import adjacent_ports, free_ports
 from tests.harness.programs import KRAFTIG, run
 from tests.harness.waiting import LIMIT_S, until
@@ -15,7 +16,8 @@ from tests.operations.test_quickstart import Quickstart
 from tests.tiering.test_failing_store import fetch, status
 from tests.tiering.topic import LOCAL_START, LOG_START, MIB, NAME, Topic, broker_keys, value_of
 
-MAX_TIMESTAMP = -3  # of ListOffsets
+LATEST, MAX_TIMESTAMP = -1, -3  # of ListOffsets
+COPY_QUOTA = "remote.log.manager.copy.max.bytes.per.second"
 
 
 def single_node(base):
@@ -70,7 +72,7 @@ def test_offsets_by_time_in_remote_segments(tmp_path):
             producer.produce(NAME, value_of(number), timestamp=timestamp)
         eq(producer.flush(LIMIT_S), 0, "unsent records")
         until("that segment is only in the store", lambda: topic.offset(LOCAL_START) > 25, every_s=0.1)
-        wanted = {first_ms - 1: 0, times[7]: 7, times[7] + 1: 8, times[23]: 23, times[45]: 25, times[25] + 1: -1, MAX_TIMESTAMP: 25}
+        wanted = {first_ms - 1: 0, times[7]: 7, times[7] + 1: 8, times[23]: 23, times[45]: 25, times[25]: 25, times[25] + 1: -1, MAX_TIMESTAMP: 25}
         eq({timestamp: topic.offset(timestamp) for timestamp in wanted}, wanted, "offsets by timestamp")
 
 
@@ -84,6 +86,7 @@ def test_disabling_deletes_the_remote_records(tmp_path):
         topic.write(3 * MIB)
         until("only the active segment is on the disk", lambda: len(local_segments(node, NAME)) == 1, every_s=0.1)
         local_start = int(local_segments(node, NAME)[0].stem)
+        first = segments(tmp_path / "store")[0]
         has(alter("remote.storage.enable=false", ok=False).stderr, "remote.log.delete.on.disable=true")
         alter("remote.storage.enable=false,remote.log.delete.on.disable=true")
         until("the store is empty", lambda: not list(tmp_path.glob("store/*/0/*")), every_s=0.1)
@@ -94,6 +97,55 @@ def test_disabling_deletes_the_remote_records(tmp_path):
         until("later records are only in the store", lambda: topic.offset(LOCAL_START) > local_start, every_s=0.1)
         eq(topic.offset(LOG_START), local_start, "log start offset")
         until("they are read", lambda: fetch(node, local_start)[1])
+
+        # The deletion is not finished before the settle time, so a start repeats it.
+        node.stop()
+        first.write_bytes(b"a late write")
+        cluster.start()
+        until("a late object is removed", lambda: not first.exists())
+
+
+def test_an_upload_follows_the_quota_and_discards_its_parts_after_a_failure(tmp_path):
+    with single_node(tmp_path) as cluster:
+        def set_quota(bytes_per_second):
+            run(KRAFTIG, "configs", "-b", cluster[1].bootstrap, "--alter", "--broker", 1, "--add-config", f"{COPY_QUOTA}={bytes_per_second}")
+
+        set_quota(1)
+        topic = Topic(cluster, "1", segment_bytes=9 * MIB)
+        topic.write(10 * MIB)
+        [draft] = until("the upload begins", lambda: list(tmp_path.glob("store/*/0/*")))
+        until("its first part is written", lambda: draft.stat().st_size >= 8 * MIB)
+        topic.write(MIB)
+        eq((draft.suffix, draft.stat().st_size), (".part", 8 * MIB), "the upload that waits")
+        # The next part cannot be written.
+        draft.unlink()
+        draft.symlink_to(tmp_path / "store")
+        set_quota(1024 * MIB)
+        until("the failed upload is discarded", lambda: not draft.is_symlink())
+
+
+def test_aborted_transactions_are_listed_from_all_remote_segments(tmp_path):
+    with single_node(tmp_path) as cluster:
+        node, topic = cluster[1], Topic(cluster, "1")
+        producers = [Producer({"bootstrap.servers": topic.bootstrap, "transactional.id": name, "retry.backoff.ms": 10, "log_level": 0}) for name in "ab"]
+        for producer in producers:
+            producer.init_transactions(LIMIT_S)
+            producer.begin_transaction()
+            producer.produce(NAME, b"aborted", partition=0)
+            eq(producer.flush(LIMIT_S), 0, "unsent records")
+        # Each marker is in another segment.
+        for markers, producer in enumerate(producers, 1):
+            producer.abort_transaction(LIMIT_S)
+            until("the marker is written", lambda: topic.offset(LATEST) == len(producers) + topic.count + markers)
+            topic.write(3 * MIB // 2)
+        until("only the active segment is on the disk", lambda: len(local_segments(node, NAME)) == 1, every_s=0.1)
+
+        def read():
+            with node.connect() as client:
+                found = client.send("Fetch", 12, MaxWaitMs=200, IsolationLevel=1, **fetch_fields(NAME, 0, MIB))["Responses"][0]["Partitions"][0]
+            return found["Records"] and found
+
+        eq([one["FirstOffset"] for one in until("the records are read", read)["AbortedTransactions"]], [0, 1], "first offsets of the aborted transactions")
 
 
 def test_status_reports_a_damaged_segment(tmp_path):

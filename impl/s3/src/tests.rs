@@ -132,6 +132,13 @@ async fn errors_name_the_object_and_no_secret() {
 }
 
 #[tokio::test]
+async fn a_refused_removal_is_an_error() {
+    let mock = Mock::new(vec![error(403, "AccessDenied")]);
+    let error = mock.bucket().remove(&["a/b".to_owned()]).await.unwrap_err();
+    assert_eq!(error.failure, Failure::Refused, "{error}");
+}
+
+#[tokio::test]
 async fn a_check_needs_a_bucket_and_a_valid_key_but_no_permission() {
     for (status, code, is_ok) in [
         (404, "NoSuchKey", true),
