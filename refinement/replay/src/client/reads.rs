@@ -16,7 +16,7 @@ use super::timeline::{Context, Moment, Offsets, Time, Timeline, any_passes};
 use super::{Rule, without_request};
 use crate::Deviation;
 use crate::cleanup::check_announcement;
-use crate::partition::{EVERYWHERE, History, Running};
+use crate::partition::{EVERYWHERE, Running};
 use crate::repair::{DAMAGED, check_read};
 
 /// The first version of Fetch with the log start offset.
@@ -242,7 +242,7 @@ impl Query {
             return Ok(());
         }
         // Without a position, the first batch may begin before the log.
-        check_aborted(history, from.max(offsets.start), batches.end, &served.aborted)
+        check_aborted(running, from.max(offsets.start), batches.end, &served.aborted)
     }
 }
 
@@ -333,11 +333,12 @@ fn ends(offsets: Offsets, last_stable_offset: Offset) -> Ends {
 /// marker. So the list may have later transactions, but no earlier ones. It may lack those whose
 /// records a compaction has removed.
 fn check_aborted(
-    history: &History,
+    running: &Running,
     from: Offset,
     end: Offset,
     listed: &[(i64, i64)],
 ) -> Result<(), Deviation> {
+    let (history, is_remote) = (&running.batches, running.is_remote(from));
     let up_to = |end: i64, first_marker: Offset| -> HashSet<(i64, i64)> {
         let aborted = aborted_in(history.aborted(), &(from.0..end)).into_iter();
         let aborted = aborted.filter(|it| it.last_offset >= first_marker.0);
@@ -348,10 +349,11 @@ fn check_aborted(
     let allowed = up_to(last.unwrap_or_default().max(end.0), Offset::ZERO);
     let listed: HashSet<_> =
         listed.iter().map(|(id, first)| (*id, history.compared_first(*first, from))).collect();
-    Rule::AbortedAreListed
-        .require(required.is_subset(&listed) && listed.is_subset(&allowed), || {
-            format!("a read from {from} to {end} lists {listed:?}, and the log has {required:?}")
-        })
+    let is_complete =
+        required.is_subset(&listed) || is_remote && history.has_nothing_to_skip(from, end);
+    Rule::AbortedAreListed.require(is_complete && listed.is_subset(&allowed), || {
+        format!("a read from {from} to {end} lists {listed:?}, and the log has {required:?}")
+    })
 }
 
 fn check_listed(moment: &Moment, reader: Reader, listed: &ListedOffset) -> Result<(), Deviation> {

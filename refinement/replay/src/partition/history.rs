@@ -109,6 +109,17 @@ impl History {
         self.aborted_from <= from && !(self.doubts.aborted && from < self.unchanged_from)
     }
 
+    /// Whether the batches from `from` to `end` are known, and none is part of a transaction. A read
+    /// of such batches from the store lists no aborted transactions, and needs none.
+    pub(crate) fn has_nothing_to_skip(&self, from: Offset, end: Offset) -> bool {
+        let is_plain = |batch: &StoredBatch| match batch.entry {
+            Some(Entry::Batch(it)) => !it.is_transactional,
+            Some(Entry::Marker(_)) => false,
+            None => true,
+        };
+        from >= self.known_from() && self.between(from, end).iter().all(is_plain)
+    }
+
     /// Returns the first offset of an aborted transaction as it is compared for a read at `from`. A
     /// rebuilt index has a later one if the first batches are deleted. A reader skips the same.
     pub(crate) fn compared_first(&self, first: i64, from: Offset) -> i64 {

@@ -82,6 +82,11 @@ pub(crate) struct Disk {
 }
 
 impl Running {
+    /// Whether a read at `offset` is served from the store.
+    pub(crate) fn is_remote(&self, offset: Offset) -> bool {
+        self.log.as_ref().is_some_and(|log| offset < log.local_start)
+    }
+
     /// Starts a replica, with the state `left` of the previous run if there is one.
     pub(crate) fn open(
         node: NodeId,

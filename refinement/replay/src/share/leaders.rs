@@ -13,7 +13,7 @@ use super::{Rule, invalid, name, require_effects};
 use crate::Deviation;
 use crate::broker_trace::At;
 use crate::coordinator::{Coordinators, LATER_EPOCH};
-use crate::partition::{History, Running};
+use crate::partition::Running;
 use crate::repair::DAMAGED;
 
 /// The states of a process.
@@ -205,7 +205,7 @@ fn check_fetch(fetch: &Fetch, config: &Config, running: &Running) -> Result<(), 
         Rule::ShareFetchSeesLog.excused("the transactions of the log are unknown");
         return Ok(());
     }
-    if stable.is_some() { check_aborted(fetch, history) } else { Ok(()) }
+    if stable.is_some() { check_aborted(fetch, running) } else { Ok(()) }
 }
 
 fn is_header_of(stored: &StoredBatch, batch: &Batch) -> bool {
@@ -219,7 +219,8 @@ fn is_header_of(stored: &StoredBatch, batch: &Batch) -> bool {
 
 /// Requires that a fetch has the aborted transactions among its stable records, and only aborted
 /// ones.
-fn check_aborted(fetch: &Fetch, history: &History) -> Result<(), Deviation> {
+fn check_aborted(fetch: &Fetch, running: &Running) -> Result<(), Deviation> {
+    let (history, is_remote) = (&running.batches, running.is_remote(fetch.from));
     let first = |first: i64| history.compared_first(first, fetch.from);
     let listed = fetch.aborted.iter().map(|it| (it.producer, first(it.first.0), it.last.0));
     let listed: Vec<_> = listed.collect();
@@ -228,7 +229,8 @@ fn check_aborted(fetch: &Fetch, history: &History) -> Result<(), Deviation> {
         aborted.iter().map(|it| (it.producer_id, first(it.first_offset), it.last_offset)).collect()
     };
     let (required, allowed) = (up_to(fetch.until.min(fetch.last_stable).0), up_to(i64::MAX));
-    let holds = required.iter().all(|it| listed.contains(it))
+    let is_complete = required.iter().all(|it| listed.contains(it));
+    let holds = (is_complete || is_remote && history.has_nothing_to_skip(fetch.from, fetch.until))
         && listed.iter().all(|it| allowed.contains(it));
     Rule::ShareFetchSeesLog.require(holds, || {
         format!("a fetch has the aborted transactions {listed:?}, and the log {required:?}")
