@@ -39,6 +39,14 @@ def spent_s(node: Node) -> float:
     return cpu_s(node.process.pid) - compiling_s(node.process.pid)
 
 
+def cache(store: Path) -> None:
+    """Reads all objects into the page cache. Kafka leaves them there, and kraftig does not."""
+    for path in filter(Path.is_file, store.rglob("*")):
+        with open(path, "rb") as file:
+            while file.read(1 << 20):
+                pass
+
+
 def one_round(node: Node, topic: str, records: int) -> Result:
     create_topics(node, {topic: 1})
     configure(node, topic, f"segment.bytes={max(MIN_SEGMENT_BYTES, records * RECORD_BYTES // SEGMENTS)}")
@@ -56,6 +64,7 @@ def one_round(node: Node, topic: str, records: int) -> Result:
     configure(node, topic, "local.retention.bytes=1")
     until("their local files are removed", lambda: not any(file.stem[:20] < active.stem for file in directory.glob("*.log*")), every_s=0.1)
     os.sync()
+    cache(node.base / "remote")
     with RawReader(node.port, topic) as reader:
         before_s = spent_s(node)
         took_s = seconds_of(lambda: reader.read_until(end))

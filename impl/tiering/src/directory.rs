@@ -184,7 +184,10 @@ impl Draft {
     fn append(&self, bytes: &[u8]) -> io::Result<()> {
         let mut file = File::options().append(true).open(&self.file)?;
         file.write_all(bytes)?;
-        file.sync_all()
+        file.sync_all()?;
+        // Nobody reads an object soon, so it must not displace the local logs from the page cache.
+        kraftig_host::os::drop_cached_pages(&file);
+        Ok(())
     }
 
     fn publish(&self, caller: &Caller) -> io::Result<()> {
