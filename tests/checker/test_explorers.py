@@ -25,6 +25,7 @@ MODELS = {
     "client": "--mutant aborted-are-not-listed --records 0 --elections 0 --crashes 0",
     "cleanup": "--mutant joins-without-deletion --writes 1 --with deletions",
     "repair": "--mutant ignores-lost-end --brokers 2 --writes 0 --with cuts",
+    "tiering": "--mutant unfinished-copy-counts --writes 0 --elections 0 --with failures",
     "moves": "--mutant cancelled-move-stops-cleanly",
     "coordinator": "--mutant continues-after-failed-append --nodes 1 --epochs 1",
     "authorizer": "--mutant first-acl-wins",

@@ -19,6 +19,7 @@ SMALL_BOUNDS = {
     "client": "--records 0 --crashes 0",
     "cleanup": "--writes 1 --elections 0",
     "repair": "--brokers 2 --writes 0 --with cuts",
+    "tiering": "--writes 0 --with retention,failures",
     "moves": "--moves 1 --stops 1",
     "coordinator": "--epochs 2 --requests 1 --faults 0",
     "authorizer": "--acls 1",
