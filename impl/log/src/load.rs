@@ -99,11 +99,8 @@ impl<'a> Loader<'a> {
                 self.salvage(&mut segment, next_base, is_safe)?
             };
             self.end = self.end.max(end);
-            let unflushed = known.recovery_point.max(known.start_offset).max(self.manifest.start);
-            if self.recovery.damage.is_none()
-                && next_base.is_some_and(|next| (unflushed..next).contains(&self.end))
-            {
-                self.gaps.push(self.end);
+            if let Some(next) = next_base.filter(|_| self.recovery.damage.is_none()) {
+                self.note_gap(self.end, next);
             }
             if next_base.is_some() && self.recovery.damage.is_none() {
                 // If the disk is full, the indexes stay in memory.
@@ -119,6 +116,14 @@ impl<'a> Loader<'a> {
             );
         }
         Ok(segments)
+    }
+
+    /// Notes a gap if a segment reaches only up to `end`, and a power loss can be the reason.
+    fn note_gap(&mut self, end: i64, next_base: i64) {
+        let Known { recovery_point, start_offset, .. } = self.known;
+        if (recovery_point.max(start_offset).max(self.manifest.start)..next_base).contains(&end) {
+            self.gaps.push(end);
+        }
     }
 
     /// Opens a flushed segment by its indexes, or rebuilds them. Returns its end, or `None` if its
@@ -221,6 +226,10 @@ impl<'a> Loader<'a> {
                 let damage = || format!("{path} lacks offsets {} to {}", hole.start, hole.end - 1);
                 self.recovery.damage_kept.get_or_insert_with(damage);
             }
+        }
+        if !is_safe && !is_last {
+            let hole_ends = holes_within(&survey.holes, base..end).map(|hole| hole.end);
+            self.note_gap(hole_ends.fold(survey.segment.summary.end.max(base), i64::max), end);
         }
         segment.distrust(end, entry.as_ref());
         segment.adopt(self.directory, end, survey)?;

@@ -456,6 +456,23 @@ fn a_gap_after_an_unflushed_segment_is_reported_and_not_truncated() {
 }
 
 #[test]
+fn a_gap_is_also_reported_after_a_damaged_segment() {
+    for (next, gaps) in [(6, &[4][..]), (4, &[])] {
+        let replica = Replica::new(small());
+        drop(replica.create());
+        let mut damaged = batch(0, 2, 0, 0).to_vec();
+        *damaged.last_mut().unwrap() ^= 1;
+        damaged.extend_from_slice(&batch(2, 2, 0, 0));
+        fs::write(replica.file(&format!("{FIRST}.log")), damaged).unwrap();
+        fs::write(replica.file(&format!("{next:020}.log")), batch(next, 1, 0, 0)).unwrap();
+        let known = Known { recovery_point: 2, ..Known::default() };
+        let (log, recovery) = Log::open(&replica.path(), known, small().into(), 0).unwrap();
+        assert!(recovery.damage_kept.is_some(), "{recovery:?}");
+        assert_eq!((log.end_offset(), log.gaps_at_open()), (next + 1, gaps));
+    }
+}
+
+#[test]
 fn an_epoch_without_records_counts_in_a_data_partition_only() {
     let replica = Replica::new(small());
     let mut log = replica.create();
