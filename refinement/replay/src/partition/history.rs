@@ -109,8 +109,8 @@ impl History {
         self.aborted_from <= from && !(self.doubts.aborted && from < self.unchanged_from)
     }
 
-    /// Whether the batches from `from` to `end` are known, and none is part of a transaction. A read
-    /// of such batches from the store lists no aborted transactions, and needs none.
+    /// Whether the batches from `from` to `end` are known, and none is part of a transaction. A
+    /// read of such batches from the store lists no aborted transactions, and needs none.
     pub(crate) fn has_nothing_to_skip(&self, from: Offset, end: Offset) -> bool {
         let is_plain = |batch: &StoredBatch| match batch.entry {
             Some(Entry::Batch(it)) => !it.is_transactional,
