@@ -119,11 +119,16 @@ impl LogDirectory {
         self.failed.swap(false, Ordering::AcqRel)
     }
 
+    /// Records a failure for [`take_failed`](Self::take_failed). The directory remains in use.
+    pub(super) fn note_failure(&self) {
+        self.failed.store(true, Ordering::Release);
+    }
+
     /// Handles an error: takes the directory offline, unless only file descriptors or disk space
     /// are lacking. In that case the data on the disk is unchanged, and the resource may be
     /// available later.
     pub(crate) fn fail(&self, error: &(dyn Error + 'static)) {
-        self.failed.store(true, Ordering::Release);
+        self.note_failure();
         if is_out_of_descriptors(error) || is_out_of_room(error) {
             let mut warned = lock(&self.warned);
             if warned.is_none_or(|at| at.elapsed() >= WARN_INTERVAL) {

@@ -374,6 +374,8 @@ impl Partition {
             return None;
         }
         if let Err(e) = log.close(now) {
+            // Also if only one segment is to blame: the log may not be flushed.
+            self.directory.note_failure();
             self.failed(e);
             return None;
         }
