@@ -71,8 +71,8 @@ impl Patch {
         self.finish_paced(is_compacted, donors_purged_end, &mut |_| {})
     }
 
-    /// Like [`finish`](Self::finish). `pace` receives the size of each read of the old or the new
-    /// segment, and may wait.
+    /// Like [`finish`](Self::finish). `pace` receives the size of each read that it takes to build
+    /// the new segment, and may wait.
     pub fn finish_paced(
         mut self,
         is_compacted: bool,
@@ -208,12 +208,7 @@ impl Patch {
         let at = remains.runs.partition_point(|run| run.offsets.start < filled.start);
         self.copy_runs(&remains.runs[..at], pace)?;
         if let Some(selection) = selection.filter(|_| self.offered.size() > 0) {
-            for batch in self.offered.batches()? {
-                let batch = batch?;
-                if selection.contains(&batch.header) {
-                    self.new_segment.push(&batch.bytes)?;
-                }
-            }
+            self.copy_offered(selection, pace)?;
         }
         self.copy_runs(&remains.runs[at..], pace)?;
         let size = self.new_segment.size();
@@ -245,6 +240,27 @@ impl Patch {
             return Err(LogError::Damaged { path: inspection.path, position: 0, problem });
         }
         Ok(survey)
+    }
+
+    fn copy_offered(
+        &mut self,
+        selection: &Selection,
+        pace: &mut dyn FnMut(usize),
+    ) -> Result<(), LogError> {
+        let is_all = selection.crcs.is_none() && selection.end == self.all().reached;
+        if is_all && self.new_segment.size() == 0 {
+            // So a lost segment is written once, and needs its disk space once.
+            std::mem::swap(&mut self.new_segment, &mut self.offered);
+            return Ok(());
+        }
+        for batch in self.offered.batches()? {
+            let batch = batch?;
+            if selection.contains(&batch.header) {
+                self.new_segment.push(&batch.bytes)?;
+            }
+            pace(batch.bytes.len());
+        }
+        Ok(())
     }
 
     fn copy_runs(&mut self, runs: &[Run], pace: &mut dyn FnMut(usize)) -> Result<(), DiskError> {

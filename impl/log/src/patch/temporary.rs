@@ -5,15 +5,14 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use kraftig_host::os;
+
 use crate::disk::{self, DiskError, File};
 use crate::read::{ReadSlice, StoredBatches};
 use crate::segment::{log_path, marked};
 
 /// Size of a read or a write in bytes.
 const CHUNK: u64 = 1 << 20;
-/// A file is flushed whenever it has grown by this many bytes. One large flush would delay those of
-/// other logs.
-const FLUSH_BYTES: u64 = 16 << 20;
 /// Disk space in bytes to leave free for appends, or the size of the file if that is smaller.
 const MIN_FREE_BYTES: u64 = 64 << 20;
 
@@ -95,8 +94,11 @@ impl Temporary {
         if size > self.written {
             self.check_disk_space()?;
             file.write_at(&self.buffer, self.written)?;
-            if size / FLUSH_BYTES > self.written / FLUSH_BYTES {
-                file.sync()?;
+            // A flush of many dirty pages would delay the appends of other logs. The last page
+            // of the file would change again.
+            let complete = |position: u64| position - position % CHUNK;
+            if complete(self.written) < complete(size) {
+                os::start_write_back(file.as_std(), complete(self.written)..complete(size));
             }
             self.buffer.clear();
             self.written = size;
