@@ -1,62 +1,25 @@
-//! Applies metadata images: creates, configures and deletes partitions, and updates their leaders.
+//! Applies metadata images: determines the partitions to create, configure and delete, and updates
+//! their leaders.
 
 use std::cell::LazyCell;
+use std::collections::BTreeMap;
 use std::collections::hash_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use imbl::ordmap::DiffItem;
-use kraftig_host::clock::Instant;
 use kraftig_host::sync::{lock, write_lock};
-use kraftig_log::partition_dir::replica_name;
-use kraftig_log::{Log, LogError};
 use kraftig_mutable::mutable;
 use kraftig_spec::controller::record::{BROKER_RESOURCE, TOPIC_RESOURCE};
 use kraftig_spec::controller::{self, Assignment, Image, Topic};
 use kraftig_spec::types::{DirectoryId, TopicId};
 
-use super::directory::LogDirectory;
-use super::location::Location;
-use super::partition::{self, LazyLog, Partition};
-use super::recovery::{Found, Unusable};
-use super::renames::Mark;
+use super::creation::New;
+use super::found::{FoundIn, mark_spare_duplicates};
+use super::partition::{self, Partition};
 use super::roles::RoleChanges;
-use super::strays::Stray;
 use super::topic_config::TopicConfig;
-use super::{FoundIn, HostedTopic, ReplicaManager, cores, in_parallel, now_ms, recovery};
-
-/// A partition to create.
-pub(super) struct New<'a> {
-    pub(super) topic: &'a Arc<Topic>,
-    pub(super) index: i32,
-    pub(super) partition: &'a controller::Partition,
-    pub(super) config: Arc<TopicConfig>,
-    /// Its log directory. `None` if it was not found on the disk.
-    pub(super) directory: Option<Arc<LogDirectory>>,
-    pub(super) log: Option<Box<Log>>,
-    pub(super) high_watermark: i64,
-    /// The stray directories that have its records, if it was not found under its own name.
-    pub(super) strays: Vec<Stray>,
-    /// See [`ReplicaManager::mark_emptied`].
-    pub(super) is_emptied: bool,
-}
-
-impl<'a> New<'a> {
-    /// Returns a partition without a log on the disk.
-    pub(super) fn empty(
-        topic: &'a Arc<Topic>,
-        index: i32,
-        partition: &'a controller::Partition,
-        config: Arc<TopicConfig>,
-        directory: Option<Arc<LogDirectory>>,
-    ) -> Self {
-        let (log, high_watermark, strays, is_emptied) = (None, 0, Vec::new(), false);
-        Self { topic, index, partition, config, directory, log, high_watermark, strays, is_emptied }
-    }
-}
+use super::{HostedTopic, ReplicaManager};
 
 type TopicChange<'a> = DiffItem<'a, 'a, TopicId, Arc<Topic>>;
 
@@ -70,9 +33,6 @@ struct Plan<'a> {
     /// The number of new unused partitions by log directory.
     new_unused: Vec<usize>,
 }
-
-/// A log that was on the disk, and its high watermark.
-pub(super) type Opened = (Box<Log>, i64);
 
 /// Whether a replica has to process a change. Most changes are of directories only, and the
 /// partition may be locked by a write to a slow disk. A leader always needs the latest partition
@@ -99,7 +59,7 @@ impl ReplicaManager {
         let mut found = lock(&self.found).take();
         let is_first = found.is_some();
         if let Some(found) = &mut found {
-            recovery::mark_spare_duplicates(found, new, self.node_id);
+            mark_spare_duplicates(found, new, self.node_id);
         }
         let empty = Image::default();
         let old = if is_first { &empty } else { old };
@@ -268,47 +228,6 @@ impl ReplicaManager {
         Plan { to_make, to_update, shown_lost, new_unused }
     }
 
-    /// Renames the partitions on the disk that the first image does not contain. Returns their
-    /// names.
-    fn set_aside_unknown(&self, found: Vec<FoundIn>, new: &Image) -> Vec<(Arc<str>, i32)> {
-        let mut strays = Vec::new();
-        for (directory, found) in self.directories.iter().zip(found) {
-            let left = if new.unreplayed.is_none() {
-                self.trace_strays(directory.id, &found.replicas);
-                let (left, renamed) = recovery::set_aside(directory, found.replicas, &mut strays);
-                self.add_strays(directory, renamed);
-                left
-            } else {
-                if !found.replicas.is_empty() {
-                    tracing::warn!(
-                        "{} has unknown partitions. Their directories are not renamed, because this node cannot read all of the metadata",
-                        directory.path.display()
-                    );
-                }
-                found.replicas
-            };
-            self.leave(directory, left);
-        }
-        strays
-    }
-
-    /// Marks the checkpoint entries of stray replicas as stale, also those that an unfinished move
-    /// has left in its target. A current partition with the same name keeps its entries.
-    fn forget_strays(&self, strays: &[(Arc<str>, i32)], current: &[New<'_>]) {
-        if strays.is_empty() {
-            return;
-        }
-        for directory in &self.directories {
-            let is_here = |new: &&New<'_>| {
-                new.log.is_some() && new.directory.as_ref().is_some_and(|it| it.id == directory.id)
-            };
-            let here = current.iter().filter(is_here);
-            let here: BTreeSet<_> = here.map(|new| (new.topic.name.clone(), new.index)).collect();
-            let stale = strays.iter().filter(|name| !here.contains(name));
-            self.stale_entries.add(directory, stale.cloned());
-        }
-    }
-
     fn topic_config(
         &self,
         image: &Image,
@@ -319,191 +238,6 @@ impl ReplicaManager {
             Arc::new(TopicConfig::of(image, &self.settings, self.node_id, topic))
         } else {
             defaults.clone()
-        }
-    }
-
-    /// Removes a partition from those found on the disk. Returns its directory, and its log with
-    /// the high watermark unless the log cannot be opened.
-    fn remove_found(
-        &self,
-        image: &Image,
-        found: &mut [FoundIn],
-        topic: &Topic,
-        index: i32,
-        partition: &controller::Partition,
-    ) -> Option<(Arc<LogDirectory>, Option<Opened>)> {
-        // The unfinished copy of a move would take the place of a spare log.
-        let is_moving = |found: &FoundIn| {
-            !found.futures.is_empty()
-                && found.futures.contains_key(&(topic.name.to_string(), index))
-        };
-        let is_spare = image.unreplayed.is_none()
-            && partition.can_spare(self.node_id)
-            && !found.iter().any(is_moving);
-        let mut all = self.directories.iter().zip(&mut *found);
-        let taken = all.find_map(|(directory, found)| {
-            Some((directory, recovery::take(found, topic, index, is_spare)?))
-        });
-        let taken = taken.map(|(directory, replica)| (directory, Some(replica)));
-        let (directory, replica) =
-            taken.or_else(|| self.take_copy(found, topic, index, partition))?;
-        let Some(replica) = replica else { return Some((directory.clone(), None)) };
-        Some(self.use_found(image, directory, (topic, index, partition), replica))
-    }
-
-    /// Returns the directory of a replica on the disk, and its log with the high watermark unless
-    /// the log is unusable.
-    pub(super) fn use_found(
-        &self,
-        image: &Image,
-        directory: &Arc<LogDirectory>,
-        (topic, index, partition): (&Topic, i32, &controller::Partition),
-        mut replica: Found,
-    ) -> (Arc<LogDirectory>, Option<Opened>) {
-        // In a comparison, a log with a gap would pass for a complete one.
-        if (partition.will_follow(self.node_id) || controller::is_compared(image, partition))
-            && let Err(error) = replica.truncate_at_gap()
-        {
-            directory.fail(&error);
-            // A lack of descriptors or space leaves the directory in use.
-            if replica.log.as_ref().is_ok_and(|log| Some(log.end_offset()) > replica.gap) {
-                lock(&self.unrecovered).insert(directory.path.to_path_buf());
-                replica.log = Err(Unusable::Untruncated(error));
-            }
-        }
-        match replica.log {
-            Ok(log) => (directory.clone(), Some((Box::new(log), replica.high_watermark))),
-            Err(error) => {
-                directory.preserve_checkpoints(topic.name.clone(), index);
-                (self.unusable(topic, index, &replica.path, &error), None)
-            }
-        }
-    }
-
-    /// Closes replicas without renaming them, and preserves their checkpoints for a node that knows
-    /// them.
-    fn leave(&self, directory: &LogDirectory, replicas: recovery::Replicas) {
-        for (topic, replicas) in replicas {
-            let topic: Arc<str> = topic.into();
-            for (index, found) in replicas {
-                directory.preserve_checkpoints(topic.clone(), index);
-                self.close_found(directory, found, now_ms());
-            }
-        }
-    }
-
-    /// Closes a log that was never served. One with a gap is not flushed: that would list its
-    /// segments in the manifest, and the next start would take the gap for the work of compaction.
-    pub(super) fn close_found(&self, directory: &LogDirectory, found: Found, now: i64) {
-        if found.gap.is_some() {
-            // A start after a clean shutdown would not find the gap either.
-            lock(&self.unrecovered).insert(directory.path.to_path_buf());
-        } else if let Ok(Err(error)) = found.log.map(|log| log.close(now)) {
-            directory.fail(&error);
-        }
-    }
-
-    /// Logs that a replica is unusable, and returns a placeholder for its log directory.
-    fn unusable(
-        &self,
-        topic: &Topic,
-        index: i32,
-        path: &Path,
-        why: &Unusable,
-    ) -> Arc<LogDirectory> {
-        tracing::error!("Partition {}-{index} is offline: {why}", topic.name);
-        Arc::new(LogDirectory::unreadable(path, self.directory_gone.clone()))
-    }
-
-    /// Creates partitions in their log directories. Those whose log cannot be created yet are
-    /// retried later.
-    pub(super) fn make(&self, to_make: Vec<New<'_>>, may_create: bool) -> Vec<Arc<Partition>> {
-        let now = now_ms();
-        let to_make: Vec<_> = to_make.into_iter().map(Mutex::new).collect();
-        let made = in_parallel(&to_make, cores(), |new| {
-            let mut new = lock(new);
-            let mut directory = new.directory.take().unwrap_or_else(|| self.directories[0].clone());
-            let mut log = new.log.take().map(LazyLog::opened);
-            let mut is_made = true;
-            if let Some(LazyLog::Built { log, .. }) = &mut log {
-                log.set_config(new.config.log.clone());
-                if let Err(e) = adopt(log, new.topic.id, now) {
-                    directory.fail(&e);
-                }
-                if new.partition.replicas == [self.node_id]
-                    && let Err(e) = self.skip_lost_end(log, now)
-                {
-                    directory.fail(&e);
-                }
-            } else if !directory.is_offline() {
-                let path = directory.path.join(replica_name(&new.topic.name, new.index));
-                // A follower gets leader epochs from the records.
-                let leads = new.partition.leader == Some(self.node_id);
-                let epoch = leads.then_some(new.partition.leader_epoch);
-                let create = || LazyLog::create(&path, epoch, new.config.log.clone(), now);
-                let may_create = may_create && !self.awaits_rename(&new.topic.name, new.index);
-                match may_create.then(create) {
-                    Some(Ok(created)) => log = Some(created),
-                    Some(Err(error)) if recovery::concerns_only_files(&error) => {
-                        let why = Unusable::Unopened { path: path.clone(), error };
-                        directory = self.unusable(new.topic, new.index, &path, &why);
-                    }
-                    Some(Err(e)) => {
-                        directory.fail(&e);
-                        is_made = false;
-                    }
-                    None => is_made = false,
-                }
-            }
-            let known = partition::known(new.partition, new.config.min_insync_replicas);
-            let partition = Partition::new(
-                new.topic,
-                new.index,
-                Location::new(&self.candidates, directory),
-                log,
-                new.config.clone(),
-                new.high_watermark,
-                self.cluster.clone(),
-            );
-            partition.notice_at_start(new.is_emptied);
-            if new.config.tiering.is_some() {
-                partition.register_as_tiered(true);
-            } else {
-                partition.drop_remote_part(now);
-            }
-            partition.update_metadata(known);
-            (Arc::new(partition), is_made)
-        });
-        let uncreated =
-            made.iter().filter(|(_, made)| !made).map(|(partition, _)| partition.clone());
-        lock(&self.uncreated).extend(uncreated);
-        made.into_iter().map(|(partition, _)| partition).collect()
-    }
-
-    /// Retries the creation of partitions that failed before, and the renames that it may wait for.
-    pub(crate) fn retry_creation(&self) {
-        let _making = lock(&self.making);
-        if self.closed.load(Ordering::Acquire) {
-            return;
-        }
-        self.retry_renames();
-        let uncreated = std::mem::take(&mut *lock(&self.uncreated));
-        if uncreated.is_empty() {
-            return;
-        }
-        let may_create = self.stale_entries.forget(&self.directories, []);
-        let now = now_ms();
-        for partition in uncreated {
-            let wanted = self
-                .hosted(partition.topic_id, partition.index)
-                .is_some_and(|hosted| Arc::ptr_eq(&hosted, &partition));
-            let may_create = may_create && !self.awaits_rename(&partition.topic, partition.index);
-            if wanted
-                && !partition.directory.is_offline()
-                && !(may_create && create(&partition, now))
-            {
-                lock(&self.uncreated).push(partition);
-            }
         }
     }
 
@@ -597,103 +331,5 @@ impl ReplicaManager {
             configured.extend(hosted.partitions.values().map(|one| (one.clone(), config.clone())));
         }
         configured
-    }
-
-    /// Deletes this node's partitions of a topic, and adds their names to `gone`.
-    fn delete(&self, topic: &Topic, gone: &mut Vec<(Arc<str>, i32)>) {
-        let hosted = {
-            let mut topics = write_lock(&self.topics);
-            if topics.ids.get(&topic.name) == Some(&topic.id) {
-                topics.ids.remove(&topic.name);
-            }
-            topics.by_id.remove(&topic.id)
-        };
-        self.delete_partitions(hosted.into_iter().flat_map(|it| it.partitions.into_values()), gone);
-    }
-
-    /// Deletes the partitions of a topic that were reassigned to other nodes, and adds their names
-    /// to `gone`.
-    fn delete_reassigned(&self, before: &Topic, topic: &Topic, gone: &mut Vec<(Arc<str>, i32)>) {
-        let was_here = |index| {
-            let before = before.partitions.get(index);
-            before.is_some_and(|partition| partition.replicas.contains(&self.node_id))
-        };
-        let elsewhere =
-            topic.partitions.iter().filter(|(_, it)| !it.replicas.contains(&self.node_id));
-        let elsewhere: Vec<_> =
-            elsewhere.map(|(index, _)| index).filter(|index| was_here(*index)).collect();
-        if elsewhere.is_empty() {
-            return;
-        }
-        let hosted: Vec<_> = {
-            let mut topics = write_lock(&self.topics);
-            let Some(hosted) = topics.by_id.get_mut(&topic.id) else { return };
-            elsewhere.into_iter().filter_map(|index| hosted.partitions.remove(index)).collect()
-        };
-        self.delete_partitions(hosted, gone);
-    }
-
-    /// Deletes partitions that are no longer visible to requests. Pending requests fail.
-    fn delete_partitions(
-        &self,
-        partitions: impl IntoIterator<Item = Arc<Partition>>,
-        gone: &mut Vec<(Arc<str>, i32)>,
-    ) {
-        for partition in partitions {
-            gone.push((partition.topic.clone(), partition.index));
-            // The placeholder of an unusable replica has the path of that replica.
-            let path = &*partition.directory.path;
-            if !self.directories.iter().any(|one| Arc::ptr_eq(one, &partition.directory))
-                && let Some(directory) =
-                    self.directories.iter().find(|one| path.parent() == Some(&one.path))
-            {
-                recovery::set_unusable_aside(directory, path);
-            }
-            let delay = Duration::from_millis(partition.config().file_delete_delay_ms);
-            match partition.take_log().map(Log::delete) {
-                Some(Ok(Some(path))) => lock(&self.deleted).push((Instant::now() + delay, path)),
-                Some(Err(e)) => {
-                    partition.directory.fail(&e);
-                    partition.directory.rename_later(partition.path(), Mark::Delete);
-                }
-                // It never had a directory.
-                Some(Ok(None)) | None => {}
-            }
-            self.cluster.damages.forget(partition.key());
-            partition.register_as_tiered(false);
-            self.past_traffic.add_all(&partition.traffic);
-        }
-        self.more_deleted.notify_one();
-    }
-}
-
-/// Prepares a log from the disk for this topic: sets a missing topic id, and flushes records that a
-/// crash left unflushed if acknowledgements require flushed records.
-fn adopt(log: &mut Log, topic: TopicId, now: i64) -> Result<(), LogError> {
-    log.assign_topic_id(topic)?;
-    if log.config().flush_messages < i64::MAX && log.flushed_offset() < log.end_offset() {
-        log.flush(now)?;
-    }
-    Ok(())
-}
-
-/// Creates the log of a partition. Returns `false` on failure.
-fn create(partition: &Partition, now: i64) -> bool {
-    let path = partition.path();
-    let leads = partition.follows().is_none();
-    let epoch = leads.then_some(partition.leadership().epoch);
-    match Log::create(&path, partition.topic_id, epoch, partition.config().log.clone(), now) {
-        Ok(log) => {
-            partition.put_log(log);
-            true
-        }
-        Err(e) => {
-            if recovery::concerns_only_files(&e) {
-                tracing::debug!("{}-{}: {e}", partition.topic, partition.index);
-            } else {
-                partition.directory.fail(&e);
-            }
-            false
-        }
     }
 }

@@ -17,8 +17,8 @@ use kraftig_spec::repair::{Condition, Containment, Holes, Verdict};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-use super::apply::New;
 use super::cluster::Cluster;
+use super::creation::New;
 use super::directory::LogDirectory;
 use super::{Key, Partition, ReplicaManager};
 

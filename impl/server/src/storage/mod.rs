@@ -8,9 +8,12 @@ mod catalogs;
 mod checkpoints;
 mod cleaner;
 mod cluster;
+mod creation;
 mod damage;
+mod deletion;
 mod directory;
 mod flush;
+mod found;
 mod housekeeping;
 mod location;
 mod moves;
@@ -24,6 +27,7 @@ mod renames;
 mod roles;
 mod scrub;
 mod shared_replicas;
+mod shutdown;
 mod stored_offsets;
 mod strays;
 mod throttle;
@@ -38,21 +42,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, RwLock};
-use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use kraftig_host::clock::{self, Instant};
 use kraftig_host::hash::{HashMap, HashSet};
-use kraftig_host::sync::{lock, read_lock, write_lock};
+use kraftig_host::sync::{lock, read_lock};
 use kraftig_host::thread;
-use kraftig_log::Known;
-use kraftig_log::disk::{self, DiskError};
+use kraftig_log::disk::DiskError;
 use kraftig_log::partition_dir::PartitionDir;
-use kraftig_spec::broker::trace::Moment;
 use kraftig_spec::controller::{Image, Settings, Topic};
 use kraftig_spec::types::{DirectoryId, NodeId, TopicId, Uuid};
 use kraftig_wire::ErrorCode;
-use rustix::process::{Resource, getrlimit};
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 
@@ -60,14 +60,15 @@ use crate::config::Config;
 use crate::trace::BrokerTrace;
 
 use assignments::Assignments;
-use checkpoints::{Kind, StaleEntries};
+use checkpoints::StaleEntries;
 use cleaner::Cleaner;
 use cluster::Cluster;
 use directory::LogDirectory;
+use found::FoundIn;
 use housekeeping::Intervals;
 use location::Candidates;
 use moves::Moves;
-use recovery::{Contents, Opening, Replicas};
+use recovery::recovery_threads;
 use scrub::Scrub;
 use topic_config::TopicConfig;
 
@@ -151,21 +152,6 @@ pub struct ReplicaManager {
     pub(crate) past_traffic: Traffic,
 }
 
-/// The replicas found in a log directory.
-#[derive(Debug, Default)]
-struct FoundIn {
-    replicas: Replicas,
-    /// Replicas that were being moved here from another log directory.
-    futures: HashMap<(String, i32), PathBuf>,
-}
-
-impl FoundIn {
-    /// Whether there may be a partition of a topic with this name.
-    fn has_any_of(&self, topic: &str) -> bool {
-        self.replicas.contains_key(topic) || !self.futures.is_empty()
-    }
-}
-
 #[derive(Debug, Default)]
 struct Topics {
     by_id: HashMap<TopicId, HostedTopic>,
@@ -245,50 +231,6 @@ impl ReplicaManager {
             cluster,
             past_traffic: Traffic::default(),
         })
-    }
-
-    /// Opens the partitions on the disk. After a clean shutdown their indexes are used, otherwise
-    /// the unflushed records are read. Must be called before the first [`apply`](Self::apply),
-    /// which makes the partitions available. Blocks until all are open or the manager is closed.
-    pub fn open(&self) -> Result<(), OpenError> {
-        let _making = lock(&self.making);
-        if !self.closed.load(Ordering::Acquire) {
-            self.trace_shutdown_files(Moment::Opening);
-        }
-        let opening = Opening::new(&self.closed);
-        let list = |directory: &Arc<LogDirectory>| Contents::of(directory, &opening);
-        let mut contents: Vec<_> = self.directories.iter().map(list).collect();
-        recovery::mark_duplicates(&mut contents);
-        let partitions = contents.iter().map(Contents::count).sum();
-        let config = TopicConfig::of(&Image::default(), &self.settings, self.node_id, "").log;
-        let threads = self.recovery_threads;
-        let mut all = Vec::new();
-        for ((directory, mut contents), clean) in
-            self.directories.iter().zip(contents).zip(&self.clean)
-        {
-            let common =
-                Known { clean: *clean, may_be_tiered: self.may_be_tiered, ..Known::default() };
-            let (replicas, is_complete) =
-                recovery::open(directory, &contents, common, &config, threads, &opening);
-            if is_complete {
-                lock(&self.unrecovered).remove(&*directory.path);
-            }
-            let deleted = std::mem::take(&mut contents.deleted).into_iter();
-            lock(&self.deleted).extend(deleted.map(|path| (Instant::now(), path)));
-            all.push(FoundIn { replicas, futures: contents.take_futures() });
-            self.add_strays(directory, contents.strays);
-        }
-        if opening.is_out_of_descriptors() {
-            // The logs that were recovered are dropped without a flush, and may have gaps.
-            let crashed = self.directories.iter().zip(&self.clean).filter(|(_, clean)| !**clean);
-            lock(&self.unrecovered).extend(crashed.map(|(it, _)| it.path.to_path_buf()));
-            let limit = getrlimit(Resource::Nofile).current.unwrap_or_default();
-            return Err(OpenError::OutOfDescriptors { partitions, limit });
-        }
-        self.load_scrubs();
-        *lock(&self.found) = Some(all);
-        self.trace_logs_opened();
-        Ok(())
     }
 
     /// Enables traces of all replicas. Must be called before the first [`apply`](Self::apply).
@@ -416,68 +358,6 @@ impl ReplicaManager {
         self.hosted(id, partition)
     }
 
-    /// Flushes all logs and writes the checkpoints, so that the next start needs no recovery.
-    /// Returns the log directories for which this succeeded. Only these may be marked as cleanly
-    /// shut down. No partition is served afterwards. Blocks.
-    pub fn close(&self) -> Vec<PathBuf> {
-        // This also ends `open`.
-        self.closed.store(true, Ordering::Release);
-        self.cluster.verifier.close();
-        self.cleaner.stop();
-        self.scrub.stop();
-        let _making = lock(&self.making);
-        self.trace_shutdown_files(Moment::Closing);
-        self.close_moves();
-        self.close_containment();
-        // Wakes the housekeeping, so that it ends.
-        self.more_deleted.notify_one();
-        let mut serving = lock(&self.serving);
-        let served = std::mem::replace(&mut *serving, false);
-        for directory in &self.directories {
-            directory.take_failed();
-        }
-        // If a rename fails again, the shutdown is not clean: that log was not flushed, and the
-        // next start may use it.
-        self.retry_renames();
-        let now = now_ms();
-        if let Some(found) = lock(&self.found).take() {
-            for (directory, found) in self.directories.iter().zip(found) {
-                // A copy that lacks records may become the replica at the next start.
-                if found.futures.values().any(|path| kraftig_log::copy::is_incomplete(path))
-                    && !self.clean.iter().all(|clean| *clean)
-                {
-                    lock(&self.unrecovered).insert(directory.path.to_path_buf());
-                }
-                let logs = found.replicas.into_values().flat_map(BTreeMap::into_values);
-                for replica in logs {
-                    self.close_found(directory, replica, now);
-                }
-            }
-        }
-        let partitions = self.partitions();
-        let closed = in_parallel(&partitions, FLUSH_THREADS, |partition| {
-            Some((partition.clone(), partition.close(now)?))
-        });
-        // If nothing was served, the files are still correct.
-        if served {
-            for (directory, unused) in self.directories.iter().zip(self.unused_entries()) {
-                let all = closed.iter().flatten();
-                let here = all.filter(|(one, _)| Arc::ptr_eq(&one.directory, directory));
-                directory.write_checkpoints(&Kind::ALL, || (here.cloned().collect(), unused));
-            }
-        }
-        *write_lock(&self.topics) = Topics::default();
-        let unrecovered = lock(&self.unrecovered);
-        let closed = |directory: &&Arc<LogDirectory>| {
-            !directory.is_offline()
-                && !directory.take_failed()
-                && !unrecovered.contains(&*directory.path)
-        };
-        let closed: Vec<_> = self.directories.iter().filter(closed).collect();
-        self.trace_logs_closed(closed.iter().map(|directory| directory.id));
-        closed.iter().map(|directory| directory.path.to_path_buf()).collect()
-    }
-
     /// Writes the log start offsets of these partitions to the checkpoint, so that deleted records
     /// do not reappear after a crash. Returns `false` on failure.
     pub(crate) async fn persist_starts(&self, partitions: &[Arc<Partition>]) -> bool {
@@ -556,51 +436,14 @@ impl ReplicaManager {
     pub(crate) fn partitions(&self) -> Vec<Arc<Partition>> {
         self.topics().by_id.values().flat_map(|topic| topic.partitions.values().cloned()).collect()
     }
-
-    /// Schedules the removal of a directory whose name ends in `-delete`.
-    fn remove_later(&self, path: PathBuf, delay: Duration) {
-        lock(&self.deleted).push((Instant::now() + delay, path));
-        self.more_deleted.notify_one();
-    }
-
-    /// Removes the files of deleted partitions that are due. Returns the time of the next removal.
-    /// Blocks.
-    pub(crate) fn remove_deleted(&self) -> Option<Instant> {
-        let now = Instant::now();
-        let due = {
-            let mut deleted = lock(&self.deleted);
-            let (due, later): (Vec<_>, _) = deleted.drain(..).partition(|(at, _)| *at <= now);
-            *deleted = later;
-            due
-        };
-        for (_, path) in due {
-            if let Err(e) = disk::remove_dir(&path) {
-                tracing::warn!("{e}. It is retried after the next start");
-            }
-        }
-        lock(&self.deleted).iter().map(|(at, _)| *at).min()
-    }
 }
 
 /// Minimum number of items for which threads are started.
 const MIN_PARALLEL_ITEMS: usize = 64;
-/// Number of threads that flush partitions. They mostly wait for the disk, which can combine
-/// concurrent flushes.
-const FLUSH_THREADS: usize = 12;
 
 /// Returns the number of threads for work that is limited by the processor.
 fn cores() -> usize {
     thread::available_parallelism().map_or(1, usize::from)
-}
-
-/// Maximum number of threads that open the partitions of a log directory.
-const MAX_RECOVERY_THREADS: usize = 64;
-
-/// Returns the number of threads that open the partitions of a log directory
-/// (`num.recovery.threads.per.data.dir`).
-fn recovery_threads(config: &Config) -> usize {
-    let configured = config.log.recovery_threads.and_then(|threads| usize::try_from(threads).ok());
-    configured.map_or_else(cores, |threads| threads.min(MAX_RECOVERY_THREADS))
 }
 
 /// Calls `work` for each item, on `threads` threads if there are many items. The results are in the
@@ -612,29 +455,4 @@ fn in_parallel<T: Sync, R: Send>(
 ) -> Vec<R> {
     let threads = if items.len() < MIN_PARALLEL_ITEMS { 1 } else { threads };
     thread::map(items, threads, work)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_configured_number_of_threads_opens_the_partitions() {
-        let threads = |configured: &str| {
-            let properties = [
-                ("process.roles", "broker"),
-                ("node.id", "2"),
-                ("controller.listener.names", "CONTROLLER"),
-                ("controller.quorum.voters", "1@localhost:9093"),
-                ("num.recovery.threads.per.data.dir", configured),
-            ];
-            let properties = properties.map(|(key, value)| (key.to_owned(), value.to_owned()));
-            let config = Config::from_properties(properties.into()).unwrap();
-            let partitions = [(); 10 * MAX_RECOVERY_THREADS];
-            let thread = |(): &()| std::thread::current().id();
-            let threads = in_parallel(&partitions, recovery_threads(&config), thread);
-            threads.into_iter().collect::<HashSet<_>>().len()
-        };
-        assert_eq!((threads("1"), threads("5"), threads("1000000")), (1, 5, MAX_RECOVERY_THREADS));
-    }
 }

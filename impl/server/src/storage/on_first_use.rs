@@ -13,8 +13,8 @@ use kraftig_spec::controller::{self, Topic};
 use kraftig_spec::types::{DirectoryId, TopicId};
 use kraftig_wire::ErrorCode;
 
-use super::apply::New;
 use super::checkpoints::{ALL_UNUSED, Entries};
+use super::creation::New;
 use super::{Partition, ReplicaManager};
 use crate::threads::wait;
 

@@ -7,8 +7,8 @@ use kraftig_log::checkpoint::RECOVERY_POINT;
 use kraftig_spec::controller::MetadataVersion;
 use kraftig_spec::types::DirectoryId;
 
-use super::apply::New;
 use super::checkpoints::ALL_UNUSED;
+use super::creation::New;
 use super::directory::LogDirectory;
 use super::{ReplicaManager, stored_offsets};
 use crate::config::Config;

@@ -1,30 +1,34 @@
 //! Opens the partitions on the disk when the node starts.
 
 use std::cell::LazyCell;
-use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
 use kraftig_host::hash::HashMap;
+use kraftig_host::sync::lock;
 use kraftig_host::{process, thread};
 use kraftig_log::checkpoint::{
     CLEANER, CheckpointError, LOG_START, PARTITION_METADATA, RECOVERY_POINT, REPLICATION,
 };
 use kraftig_log::disk::{self, DiskError};
 use kraftig_log::partition_dir::{self, PartitionDir};
-use kraftig_log::{Known, Log, LogConfig, LogError, copy};
-use kraftig_spec::controller::{Image, Topic, check_topic_name};
-use kraftig_spec::types::{NodeId, TopicId};
+use kraftig_log::{Known, Log, LogConfig, LogError};
+use kraftig_spec::broker::trace::Moment;
+use kraftig_spec::controller::{Image, check_topic_name};
+use rustix::process::{Resource, getrlimit};
 
 use super::directory::{LogDirectory, is_out_of_descriptors};
-use super::renames::Mark;
+use super::found::{Found, FoundIn, Replicas, Unusable};
 use super::stored_offsets::{
-    CHECKPOINTS, Ends, correct, offsets, or_offline, read_offsets, warn_of_short_logs,
+    CHECKPOINTS, Ends, correct, or_offline, read_offsets, warn_of_short_logs,
 };
-use super::{FoundIn, in_parallel, now_ms, strays};
+use super::topic_config::TopicConfig;
+use super::{ReplicaManager, cores, in_parallel, now_ms};
+use crate::config::Config;
 
 /// The directory of the metadata log, which belongs to the quorum.
 const METADATA_DIR: &str = "__cluster_metadata-0";
@@ -45,35 +49,60 @@ pub enum OpenError {
     },
 }
 
-/// The reason why a replica on the disk is not served. Its files are not changed.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum Unusable {
-    #[error(
-        "{error}. {} was not changed. Repair it and restart the node. To give up its records, stop the node and move it out of the log directory; the partition then starts empty",
-        .path.display()
-    )]
-    Unopened { path: PathBuf, error: LogError },
-    #[error(
-        "it is in both {} and {}, and only one may have all records. Compare them (kraftig dump-log), stop the node, move one of them out of its log directory, and restart the node. If one of the disks has failed before, its copy is probably outdated",
-        .path.display(), .other.display()
-    )]
-    Duplicate { path: PathBuf, other: PathBuf },
-    #[error("it is in two log directories, and the cluster needs neither copy")]
-    SpareDuplicate,
-    #[error(
-        "its records are in both {} and {}, which were set aside. Compare them (kraftig dump-log), stop the node, rename the one with the later leader epoch and offset to {name}, and restart the node",
-        .path.display(), .other.display()
-    )]
-    TwoStrays { path: PathBuf, other: PathBuf, name: String },
-    #[error(
-        "its records are in {}, which cannot get its name back while a log directory is offline or full. Correct that, and restart the node",
-        .path.display()
-    )]
-    StrayWaits { path: PathBuf },
-    #[error(
-        "it may lack records after a power loss, and cannot be truncated: {0}. Correct that, and restart the node"
-    )]
-    Untruncated(LogError),
+impl ReplicaManager {
+    /// Opens the partitions on the disk. After a clean shutdown their indexes are used, otherwise
+    /// the unflushed records are read. Must be called before the first [`apply`](Self::apply),
+    /// which makes the partitions available. Blocks until all are open or the manager is closed.
+    pub fn open(&self) -> Result<(), OpenError> {
+        let _making = lock(&self.making);
+        if !self.closed.load(Ordering::Acquire) {
+            self.trace_shutdown_files(Moment::Opening);
+        }
+        let opening = Opening::new(&self.closed);
+        let list = |directory: &Arc<LogDirectory>| Contents::of(directory, &opening);
+        let mut contents: Vec<_> = self.directories.iter().map(list).collect();
+        mark_duplicates(&mut contents);
+        let partitions = contents.iter().map(Contents::count).sum();
+        let config = TopicConfig::of(&Image::default(), &self.settings, self.node_id, "").log;
+        let threads = self.recovery_threads;
+        let mut all = Vec::new();
+        for ((directory, mut contents), clean) in
+            self.directories.iter().zip(contents).zip(&self.clean)
+        {
+            let common =
+                Known { clean: *clean, may_be_tiered: self.may_be_tiered, ..Known::default() };
+            let (replicas, is_complete) =
+                open(directory, &contents, common, &config, threads, &opening);
+            if is_complete {
+                lock(&self.unrecovered).remove(&*directory.path);
+            }
+            let deleted = std::mem::take(&mut contents.deleted).into_iter();
+            lock(&self.deleted).extend(deleted.map(|path| (Instant::now(), path)));
+            all.push(FoundIn { replicas, futures: contents.take_futures() });
+            self.add_strays(directory, contents.strays);
+        }
+        if opening.is_out_of_descriptors() {
+            // The logs that were recovered are dropped without a flush, and may have gaps.
+            let crashed = self.directories.iter().zip(&self.clean).filter(|(_, clean)| !**clean);
+            lock(&self.unrecovered).extend(crashed.map(|(it, _)| it.path.to_path_buf()));
+            let limit = getrlimit(Resource::Nofile).current.unwrap_or_default();
+            return Err(OpenError::OutOfDescriptors { partitions, limit });
+        }
+        self.load_scrubs();
+        *lock(&self.found) = Some(all);
+        self.trace_logs_opened();
+        Ok(())
+    }
+}
+
+/// Maximum number of threads that open the partitions of a log directory.
+const MAX_RECOVERY_THREADS: usize = 64;
+
+/// Returns the number of threads that open the partitions of a log directory
+/// (`num.recovery.threads.per.data.dir`).
+pub(super) fn recovery_threads(config: &Config) -> usize {
+    let configured = config.log.recovery_threads.and_then(|threads| usize::try_from(threads).ok());
+    configured.map_or_else(cores, |threads| threads.min(MAX_RECOVERY_THREADS))
 }
 
 /// Whether an error concerns only the files that it names. Other errors mean a disk failure or a
@@ -106,19 +135,19 @@ const MAX_DESCRIPTOR_WAITS: usize = 10;
 /// The process of opening all log directories. It ends early when the node stops or runs out of
 /// file descriptors.
 #[derive(Debug)]
-pub(super) struct Opening<'a> {
+struct Opening<'a> {
     stops: &'a AtomicBool,
     out_of_descriptors: AtomicBool,
 }
 
 impl<'a> Opening<'a> {
     /// Creates the state. `stops` is set when the node stops.
-    pub(super) fn new(stops: &'a AtomicBool) -> Self {
+    fn new(stops: &'a AtomicBool) -> Self {
         Self { stops, out_of_descriptors: AtomicBool::new(false) }
     }
 
     /// Whether the process ended for lack of file descriptors.
-    pub(super) fn is_out_of_descriptors(&self) -> bool {
+    fn is_out_of_descriptors(&self) -> bool {
         self.out_of_descriptors.load(Ordering::Acquire)
     }
 
@@ -171,19 +200,19 @@ impl Replica {
 
 /// The contents of a log directory.
 #[derive(Debug, Default)]
-pub(super) struct Contents {
+struct Contents {
     replicas: Vec<Replica>,
     /// Replicas that were being moved here from another log directory.
     futures: Vec<Replica>,
     /// Replicas whose files are to be deleted.
-    pub(super) deleted: Vec<PathBuf>,
+    deleted: Vec<PathBuf>,
     /// Replicas that were set aside.
-    pub(super) strays: Vec<PathBuf>,
+    strays: Vec<PathBuf>,
 }
 
 impl Contents {
     /// Lists a log directory. It goes offline if that fails.
-    pub(super) fn of(directory: &LogDirectory, opening: &Opening<'_>) -> Self {
+    fn of(directory: &LogDirectory, opening: &Opening<'_>) -> Self {
         match opening.retry_until_done(directory, || Ok(Self::list(&directory.path)?)) {
             Some(Ok(contents)) => return contents,
             Some(Err(error)) => directory.fail(&error),
@@ -224,12 +253,12 @@ impl Contents {
     }
 
     /// Returns the number of replicas.
-    pub(super) fn count(&self) -> usize {
+    fn count(&self) -> usize {
         self.replicas.len()
     }
 
     /// Removes and returns the future replicas, by topic and partition.
-    pub(super) fn take_futures(&mut self) -> HashMap<(String, i32), PathBuf> {
+    fn take_futures(&mut self) -> HashMap<(String, i32), PathBuf> {
         let futures = std::mem::take(&mut self.futures).into_iter();
         futures.map(|replica| ((replica.topic, replica.index), replica.path)).collect()
     }
@@ -237,7 +266,7 @@ impl Contents {
 
 /// Marks replicas that exist in two log directories. They are not opened, because that would
 /// truncate damaged logs. A replica of an earlier topic with the same name is not a duplicate.
-pub(super) fn mark_duplicates(all: &mut [Contents]) {
+fn mark_duplicates(all: &mut [Contents]) {
     let mut seen: HashMap<(String, i32), &mut Replica> = HashMap::default();
     for replica in all.iter_mut().flat_map(|contents| &mut contents.replicas) {
         let key = (replica.topic.clone(), replica.index);
@@ -255,25 +284,6 @@ pub(super) fn mark_duplicates(all: &mut [Contents]) {
     }
 }
 
-/// Marks the duplicates that the cluster does not need, so that both copies are set aside. They
-/// result from a replica that was removed while its disk had failed, and was then assigned again.
-pub(super) fn mark_spare_duplicates(all: &mut [FoundIn], image: &Image, node: NodeId) {
-    // The unfinished copy of a move would take the place of both.
-    let moving: Vec<_> = all.iter().flat_map(|found| found.futures.keys().cloned()).collect();
-    for (topic, replicas) in all.iter_mut().flat_map(|found| &mut found.replicas) {
-        for (index, found) in replicas {
-            let partition = || image.topic(topic)?.partitions.get(index);
-            if matches!(found.log, Err(Unusable::Duplicate { .. }))
-                && image.unreplayed.is_none()
-                && !moving.contains(&(topic.clone(), *index))
-                && partition().is_none_or(|partition| partition.can_spare(node))
-            {
-                found.log = Err(Unusable::SpareDuplicate);
-            }
-        }
-    }
-}
-
 /// Whether a directory with the name of a replica is one. It may belong to the user, or be left
 /// from a failed creation.
 pub(crate) fn holds_replica(path: &Path) -> Result<bool, DiskError> {
@@ -283,56 +293,9 @@ pub(crate) fn holds_replica(path: &Path) -> Result<bool, DiskError> {
     Ok(disk::list(path)?.iter().any(is_of_kafka))
 }
 
-/// A replica found on the disk.
-#[derive(Debug)]
-pub(super) struct Found {
-    pub(super) path: PathBuf,
-    /// Its log, or the reason why it is unusable. In that case nothing was changed.
-    pub(super) log: Result<Log, Unusable>,
-    /// The high watermark in the last checkpoint.
-    pub(super) high_watermark: i64,
-    /// The first offset at which a power loss may have taken batches from the middle of the log.
-    pub(super) gap: Option<i64>,
-}
-
-impl Found {
-    pub(super) fn unusable(path: &Path, why: Unusable) -> Self {
-        Self { path: path.to_owned(), log: Err(why), high_watermark: 0, gap: None }
-    }
-
-    /// Truncates the log at its gap, so that a follower fetches what is missing. It would otherwise
-    /// rejoin the ISR without committed records. Only for a log that is not the last copy: the gap
-    /// may be harmless.
-    pub(super) fn truncate_at_gap(&mut self) -> Result<(), LogError> {
-        if let (Some(gap), Ok(log)) = (self.gap, &mut self.log) {
-            tracing::warn!(
-                "{} may have lost records at offset {gap}. It is truncated there, and fetches the rest from its leader",
-                self.path.display()
-            );
-            log.truncate_to(gap, now_ms())?;
-        }
-        Ok(())
-    }
-
-    pub(super) fn is_spare(&self) -> bool {
-        matches!(self.log, Err(Unusable::SpareDuplicate))
-    }
-
-    /// Returns the topic id, if the replica has one.
-    pub(super) fn topic_id(&self) -> Option<TopicId> {
-        match &self.log {
-            Ok(log) => log.topic_id(),
-            Err(_) => partition_dir::topic_id(&self.path),
-        }
-    }
-}
-
-/// The replicas of a log directory, by topic and partition.
-pub(super) type Replicas = HashMap<String, BTreeMap<i32, Found>>;
-
 /// Opens the replicas of a log directory. Returns them, and whether all of them are open. `common`
 /// lacks only the offsets from the checkpoints.
-pub(super) fn open(
+fn open(
     directory: &Arc<LogDirectory>,
     contents: &Contents,
     common: Known,
@@ -462,174 +425,11 @@ pub(super) fn log_recovery(topic: &str, index: i32, log: &Log, recovery: &krafti
     }
 }
 
-/// Removes a replica from those found on the disk, if it belongs to this topic and not to an
-/// earlier one with the same name. Without a topic id that is unknown. Such a log is used unless it
-/// `is_spare`.
-pub(super) fn take(
-    found: &mut FoundIn,
-    topic: &Topic,
-    index: i32,
-    is_spare: bool,
-) -> Option<Found> {
-    let replicas = found.replicas.get_mut(&*topic.name)?;
-    let replica = replicas.get(&index).filter(|found| !found.is_spare())?;
-    match (replica.topic_id(), &replica.log) {
-        (Some(id), _) if id != topic.id => return None,
-        (None, Ok(log)) if log.end_offset() > 0 => {
-            if is_spare {
-                return None;
-            }
-            tracing::warn!(
-                "{} has no topic id. It is taken for the current topic of this name, because no \
-                 other replica is known to have its records",
-                replica.path.display()
-            );
-        }
-        _ => {}
-    }
-    replicas.remove(&index)
-}
-
-/// Completes the move of a replica to this log directory by removing `-future` from its name.
-/// `None` if there is no such replica.
-pub(super) fn finish_move(
-    directory: &LogDirectory,
-    found: &mut FoundIn,
-    topic: &Topic,
-    index: i32,
-    may_be_tiered: bool,
-) -> Option<Found> {
-    if found.futures.is_empty() || directory.is_offline() {
-        return None;
-    }
-    let future = found.futures.remove(&(topic.name.to_string(), index))?;
-    if partition_dir::topic_id(&future) != Some(topic.id) {
-        return None;
-    }
-    let path = directory.path.join(partition_dir::replica_name(&topic.name, index));
-    if let Ok(Some(conflict)) = partition_dir::name_conflict(&path) {
-        let log = Err(Unusable::Unopened { path: future.clone(), error: conflict.into() });
-        return Some(Found { log, path: future, high_watermark: 0, gap: None });
-    }
-    let config = Arc::new(LogConfig::default());
-    let offset = |name| {
-        let offsets = offsets(directory, name);
-        offsets.get(&(topic.name.to_string(), index)).copied().unwrap_or_default()
-    };
-    // The checkpoints are written before the last records are copied.
-    let is_incomplete = copy::is_incomplete(&future);
-    let recovery_point = if is_incomplete { 0 } else { offset(RECOVERY_POINT) };
-    let (start_offset, high_watermark) = (offset(LOG_START), offset(REPLICATION));
-    let known =
-        Known { recovery_point, start_offset, high_watermark, may_be_tiered, ..Known::default() };
-    let renamed = disk::rename(&future, &path).and_then(|()| disk::sync_dir(&directory.path));
-    let opened = renamed.map_err(LogError::from);
-    let opened = opened.and_then(|()| Log::open(&path, known, config, now_ms()));
-    if let Ok((log, _)) = &opened {
-        let ends: Ends<'_> = [((&*topic.name, index), log.end_offset())].into_iter().collect();
-        if let Err(error) = CHECKPOINTS.iter().try_for_each(|name| correct(directory, name, &ends))
-        {
-            directory.fail(&error);
-        }
-        copy::unmark(&path);
-    }
-    match &opened {
-        Ok(_) if is_incomplete => tracing::warn!(
-            "The source of the unfinished copy {} is gone. The copy is now the replica, and may lack the last records",
-            future.display()
-        ),
-        Ok(_) => tracing::info!(
-            "{} was moved here from another log directory, as {}",
-            path.display(),
-            future.display()
-        ),
-        Err(error) if !concerns_only_files(error) => directory.fail(error),
-        Err(_) => {}
-    }
-    let log = opened.map(|(log, _)| log);
-    let log = log.map_err(|error| Unusable::Unopened { path: path.clone(), error });
-    Some(Found { log, path, high_watermark: offset(REPLICATION), gap: None })
-}
-
-/// Renames the replicas that the metadata does not need to `-stray`, and adds them to `gone`.
-/// Returns the new paths, after the replicas that keep their names: needed duplicates, and those
-/// that can neither be opened nor assigned to a topic.
-pub(super) fn set_aside(
-    directory: &LogDirectory,
-    mut replicas: Replicas,
-    gone: &mut Vec<(Arc<str>, i32)>,
-) -> (Replicas, Vec<PathBuf>) {
-    let mut renamed = Vec::new();
-    for (topic, replicas) in &mut replicas {
-        let topic: Arc<str> = topic.as_str().into();
-        let keeps_name = |found: &Found| match &found.log {
-            Ok(_) | Err(Unusable::SpareDuplicate) => false,
-            Err(Unusable::Unopened { .. }) => found.topic_id().is_none(),
-            Err(_) => true,
-        };
-        for (index, found) in replicas.extract_if(.., |_, found| !keeps_name(found)) {
-            let is_spare = found.is_spare();
-            let aside = match found.log {
-                Ok(mut log) => {
-                    let stored = strays::store_offsets(&mut log, found.high_watermark, found.gap);
-                    if let Err(error) = stored {
-                        tracing::warn!("{topic}-{index} cannot be taken back later: {error}");
-                        directory.fail(&error);
-                    }
-                    log.set_aside()
-                }
-                Err(_) => partition_dir::set_aside(&found.path).map_err(LogError::from),
-            };
-            renamed.extend(aside.as_ref().ok().cloned());
-            match aside {
-                Ok(path) if is_spare => tracing::warn!(
-                    "{topic}-{index}: {}. Renamed this one to {}",
-                    Unusable::SpareDuplicate,
-                    path.display()
-                ),
-                Ok(path) => tracing::warn!(
-                    "The cluster's metadata does not assign {topic}-{index} with this topic id to this broker. Renamed its directory to {}",
-                    path.display()
-                ),
-                Err(e) => {
-                    directory.fail(&e);
-                    directory.rename_later(found.path, Mark::Stray);
-                }
-            }
-            gone.push((topic.clone(), index));
-        }
-        for found in replicas.values() {
-            if let Err(error) = &found.log {
-                tracing::warn!("Ignoring {}: {error}", found.path.display());
-            }
-        }
-    }
-    (replicas, renamed)
-}
-
-/// Renames the directory of an unusable replica to `-stray` when its topic is deleted.
-pub(super) fn set_unusable_aside(directory: &LogDirectory, path: &Path) {
-    let is_own = partition_dir::exists_with_exact_name(path).unwrap_or_default();
-    if is_own && holds_replica(path).unwrap_or_default() {
-        match partition_dir::set_aside(path) {
-            Ok(aside) => tracing::warn!(
-                "The topic of the unusable replica {} was deleted. Renamed the directory to {}",
-                path.display(),
-                aside.display()
-            ),
-            Err(error) if error.is_out_of_room() => {
-                directory.fail(&error);
-                directory.rename_later(path.to_owned(), Mark::Stray);
-            }
-            Err(error) => tracing::warn!("{error}"),
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use kraftig_host::hash::HashSet;
     use kraftig_log::checkpoint;
-    use kraftig_spec::types::{DirectoryId, Uuid};
+    use kraftig_spec::types::{DirectoryId, TopicId, Uuid};
     use rustix::io::Errno;
     use tokio::sync::Notify;
 
@@ -672,5 +472,25 @@ mod tests {
         assert!(opening.retry_until_done(&directory, || Err::<(), _>(error().into())).is_none());
         assert!(opening.is_out_of_descriptors() && !directory.is_offline());
         assert!(opening.retry_until_done(&directory, || Ok(())).is_none(), "others end too");
+    }
+
+    #[test]
+    fn the_configured_number_of_threads_opens_the_partitions() {
+        let threads = |configured: &str| {
+            let properties = [
+                ("process.roles", "broker"),
+                ("node.id", "2"),
+                ("controller.listener.names", "CONTROLLER"),
+                ("controller.quorum.voters", "1@localhost:9093"),
+                ("num.recovery.threads.per.data.dir", configured),
+            ];
+            let properties = properties.map(|(key, value)| (key.to_owned(), value.to_owned()));
+            let config = Config::from_properties(properties.into()).unwrap();
+            let partitions = [(); 10 * MAX_RECOVERY_THREADS];
+            let thread = |(): &()| std::thread::current().id();
+            let threads = in_parallel(&partitions, recovery_threads(&config), thread);
+            threads.into_iter().collect::<HashSet<_>>().len()
+        };
+        assert_eq!((threads("1"), threads("5"), threads("1000000")), (1, 5, MAX_RECOVERY_THREADS));
     }
 }

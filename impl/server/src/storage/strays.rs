@@ -20,10 +20,10 @@ use kraftig_log::{Known, Log, LogError, checkpoint, disk};
 use kraftig_spec::controller::{Image, Partition};
 use kraftig_spec::types::TopicId;
 
-use super::apply::New;
+use super::creation::New;
 use super::directory::LogDirectory;
-use super::recovery::{self, Found, Unusable};
-use super::{ReplicaManager, now_ms};
+use super::found::{Found, Unusable};
+use super::{ReplicaManager, now_ms, recovery};
 
 /// The file with the offsets of a stray. It has the format of an offset checkpoint, with the
 /// following names in place of topics.

@@ -4,14 +4,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use kraftig_log::checkpoint::{LOG_START, RECOVERY_POINT, REPLICATION};
 use kraftig_log::partition_dir::{self, replica_name};
-use kraftig_log::{Log, copy};
+use kraftig_log::{Known, Log, LogConfig, LogError, copy, disk};
 use kraftig_spec::controller::{self, Image, Topic};
 use kraftig_spec::moves::{Fate, fate_of_copy};
 
 use crate::storage::directory::LogDirectory;
-use crate::storage::recovery::{self, Found};
-use crate::storage::{FoundIn, ReplicaManager, TopicRef};
+use crate::storage::found::{Found, FoundIn, Unusable};
+use crate::storage::recovery::concerns_only_files;
+use crate::storage::stored_offsets::{CHECKPOINTS, Ends, correct, offsets};
+use crate::storage::{ReplicaManager, TopicRef, now_ms};
 
 /// A `-future` directory, with its log directory, topic and partition.
 pub(in crate::storage) type Leftover = (Arc<LogDirectory>, (String, i32), PathBuf);
@@ -34,8 +37,7 @@ impl ReplicaManager {
             match fate_of_copy(copy::mark_of(future), directory.id == named, offline.is_some()) {
                 Fate::AwaitsSource => return offline.map(|offline| (offline, None)),
                 Fate::Replica => {
-                    let moved =
-                        recovery::finish_move(directory, found, topic, index, self.may_be_tiered);
+                    let moved = finish_move(directory, found, topic, index, self.may_be_tiered);
                     if let Some(replica) = moved {
                         return Some((directory, Some(replica)));
                     }
@@ -112,4 +114,65 @@ impl ReplicaManager {
             directory.fail(&error);
         }
     }
+}
+
+/// Completes the move of a replica to this log directory by removing `-future` from its name.
+/// `None` if there is no such replica.
+fn finish_move(
+    directory: &LogDirectory,
+    found: &mut FoundIn,
+    topic: &Topic,
+    index: i32,
+    may_be_tiered: bool,
+) -> Option<Found> {
+    if found.futures.is_empty() || directory.is_offline() {
+        return None;
+    }
+    let future = found.futures.remove(&(topic.name.to_string(), index))?;
+    if partition_dir::topic_id(&future) != Some(topic.id) {
+        return None;
+    }
+    let path = directory.path.join(partition_dir::replica_name(&topic.name, index));
+    if let Ok(Some(conflict)) = partition_dir::name_conflict(&path) {
+        let log = Err(Unusable::Unopened { path: future.clone(), error: conflict.into() });
+        return Some(Found { log, path: future, high_watermark: 0, gap: None });
+    }
+    let config = Arc::new(LogConfig::default());
+    let offset = |name| {
+        let offsets = offsets(directory, name);
+        offsets.get(&(topic.name.to_string(), index)).copied().unwrap_or_default()
+    };
+    // The checkpoints are written before the last records are copied.
+    let is_incomplete = copy::is_incomplete(&future);
+    let recovery_point = if is_incomplete { 0 } else { offset(RECOVERY_POINT) };
+    let (start_offset, high_watermark) = (offset(LOG_START), offset(REPLICATION));
+    let known =
+        Known { recovery_point, start_offset, high_watermark, may_be_tiered, ..Known::default() };
+    let renamed = disk::rename(&future, &path).and_then(|()| disk::sync_dir(&directory.path));
+    let opened = renamed.map_err(LogError::from);
+    let opened = opened.and_then(|()| Log::open(&path, known, config, now_ms()));
+    if let Ok((log, _)) = &opened {
+        let ends: Ends<'_> = [((&*topic.name, index), log.end_offset())].into_iter().collect();
+        if let Err(error) = CHECKPOINTS.iter().try_for_each(|name| correct(directory, name, &ends))
+        {
+            directory.fail(&error);
+        }
+        copy::unmark(&path);
+    }
+    match &opened {
+        Ok(_) if is_incomplete => tracing::warn!(
+            "The source of the unfinished copy {} is gone. The copy is now the replica, and may lack the last records",
+            future.display()
+        ),
+        Ok(_) => tracing::info!(
+            "{} was moved here from another log directory, as {}",
+            path.display(),
+            future.display()
+        ),
+        Err(error) if !concerns_only_files(error) => directory.fail(error),
+        Err(_) => {}
+    }
+    let log = opened.map(|(log, _)| log);
+    let log = log.map_err(|error| Unusable::Unopened { path: path.clone(), error });
+    Some(Found { log, path, high_watermark: offset(REPLICATION), gap: None })
 }

@@ -12,7 +12,7 @@ use kraftig_spec::partition::trace::{Opened, TraceRecord};
 use kraftig_spec::types::{DirectoryId, Epoch, Offset};
 
 use crate::storage::ReplicaManager;
-use crate::storage::recovery::Replicas;
+use crate::storage::found::Replicas;
 use crate::storage::topic_config::TopicConfig;
 
 impl ReplicaManager {
