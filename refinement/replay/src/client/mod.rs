@@ -51,7 +51,7 @@ deviations! {
     /// A response has the batches of the log, from the requested offset on.
     ReadIsFromLog,
     /// With `read_committed`, a response lists all aborted transactions among its records, and none
-    /// that has ended before them.
+    /// that has ended before them. A remote read without transactional batches need not list any.
     AbortedAreListed,
     /// A follower receives what the core has decided for the position in its request.
     FollowerGetsDecision,

@@ -49,7 +49,8 @@ deviations! {
     /// The log of a share coordinator is deleted only below an offset that a step has returned.
     SharePruningWasDecided,
     /// The batches, the aborted transactions and the offsets that a step of a fetch receives are
-    /// those of the replica.
+    /// those of the replica. A remote read without transactional batches need not list aborted
+    /// transactions.
     ShareFetchSeesLog,
     /// A request of a member succeeds only if its share session has served it.
     ShareSessionServes,
