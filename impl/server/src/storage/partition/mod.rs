@@ -376,6 +376,8 @@ impl Partition {
         if let Err(e) = log.close(now) {
             // Also if only one segment is to blame: the log may not be flushed.
             self.directory.note_failure();
+            // Without its recovery point, the next start would take damage for a torn write.
+            self.directory.preserve_checkpoints(self.topic.clone(), self.index);
             self.failed(e);
             return None;
         }
