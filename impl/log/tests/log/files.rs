@@ -469,7 +469,27 @@ fn a_gap_is_also_reported_after_a_damaged_segment() {
         let (log, recovery) = Log::open(&replica.path(), known, small().into(), 0).unwrap();
         assert!(recovery.damage_kept.is_some(), "{recovery:?}");
         assert_eq!((log.end_offset(), log.gaps_at_open()), (next + 1, gaps));
+        drop(log);
+        // A segment with a known hole is not recovered as the others are.
+        let (log, _) = replica.open(known);
+        assert_eq!((holes(&log), log.gaps_at_open()), (vec![(0, 2)], gaps));
     }
+}
+
+#[test]
+fn no_gap_is_reported_below_the_start_in_the_manifest() {
+    let replica = Replica::new(small());
+    drop(replica.create());
+    fs::write(replica.file(&format!("{FIRST}.log")), batch(0, 2, 0, 0)).unwrap();
+    fs::write(replica.file("00000000000000000004.log"), batch(4, 1, 0, 0)).unwrap();
+    let (mut log, _) = replica.open(Known::default());
+    assert_eq!(log.gaps_at_open(), [2]);
+    log.raise_start(4, 0).unwrap();
+    log.start_write().unwrap().run().unwrap();
+    // The process ends before it writes the checkpoints and deletes the first segment.
+    drop(log);
+    let (log, _) = replica.open(Known::default());
+    assert_eq!((log.start_offset(), log.gaps_at_open().first()), (4, None));
 }
 
 #[test]

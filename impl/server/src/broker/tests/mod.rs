@@ -21,6 +21,7 @@ mod shown;
 mod strays;
 mod tiers;
 mod transactions;
+mod unclean;
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -114,6 +115,12 @@ fn transactions(replicas: &Arc<ReplicaManager>, metadata: &Arc<ArcSwap<Image>>) 
 }
 
 fn open_all(metadata: Arc<ArcSwap<Image>>, directories: &[LogDir]) -> Arc<ReplicaManager> {
+    let replicas = unopened(metadata, directories);
+    replicas.open().unwrap();
+    replicas
+}
+
+fn unopened(metadata: Arc<ArcSwap<Image>>, directories: &[LogDir]) -> Arc<ReplicaManager> {
     let properties = properties();
     let config = Config::from_properties(properties.clone()).unwrap();
     let settings = Settings {
@@ -125,9 +132,7 @@ fn open_all(metadata: Arc<ArcSwap<Image>>, directories: &[LogDir]) -> Arc<Replic
         static_config: properties,
         kraft_version: 0,
     };
-    let replicas = ReplicaManager::new(&config, Arc::new(settings), metadata, directories);
-    replicas.open().unwrap();
-    replicas
+    ReplicaManager::new(&config, Arc::new(settings), metadata, directories)
 }
 
 fn topic(name: &str, id: u8, partitions: i32) -> Topic {
