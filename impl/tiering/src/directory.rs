@@ -185,7 +185,8 @@ impl Draft {
         let mut file = File::options().append(true).open(&self.file)?;
         file.write_all(bytes)?;
         file.sync_all()?;
-        // Nobody reads an object soon, so it must not displace the local logs from the page cache.
+        // Recent records are read from the local logs, not from the store. Cached pages of this
+        // object would only displace those logs from the page cache.
         kraftig_host::os::drop_cached_pages(&file);
         Ok(())
     }
