@@ -154,11 +154,10 @@ impl ReplicaManager {
             && let Err(error) = replica.truncate_at_gap()
         {
             directory.fail(&error);
-            // A lack of descriptors or space leaves the directory in use.
-            if replica.log.as_ref().is_ok_and(|log| Some(log.end_offset()) > replica.gap) {
-                lock(&self.unrecovered).insert(directory.path.to_path_buf());
-                replica.log = Err(Unusable::Untruncated(error));
-            }
+            // A lack of descriptors or space leaves the directory in use. Even if the log ends at
+            // the gap by now, its producers may not match its records.
+            lock(&self.unrecovered).insert(directory.path.to_path_buf());
+            replica.log = Err(Unusable::Untruncated(error));
         }
         match replica.log {
             Ok(log) => (directory.clone(), Some((Box::new(log), replica.high_watermark))),
@@ -233,6 +232,8 @@ impl ReplicaManager {
             // A start after a clean shutdown would not find the gap either.
             lock(&self.unrecovered).insert(directory.path.to_path_buf());
         } else if let Ok(Err(error)) = found.log.map(|log| log.close(now)) {
+            // A shutdown forgets the failures before it.
+            lock(&self.unrecovered).insert(directory.path.to_path_buf());
             directory.fail(&error);
         }
     }
