@@ -118,11 +118,12 @@ impl<'a> Loader<'a> {
         Ok(segments)
     }
 
-    /// Notes a gap if a segment reaches only up to `end`, and a power loss can be the reason.
+    /// Notes a gap if a segment reaches only up to `end`. A flushed one always counts as reaching
+    /// the next one. If the recovery point is in the gap, damage has cut the segment.
     fn note_gap(&mut self, end: i64, next_base: i64) {
-        let Known { recovery_point, start_offset, .. } = self.known;
-        if (recovery_point.max(start_offset).max(self.manifest.start)..next_base).contains(&end) {
-            self.gaps.push(end);
+        let gap = end.max(self.known.start_offset).max(self.manifest.start);
+        if gap < next_base {
+            self.gaps.push(gap);
         }
     }
 

@@ -200,6 +200,7 @@ impl Log {
     ///
     /// A power loss may take whole batches from the end of a segment and leave the next segment.
     /// Compaction causes the same, so the files alone do not show a loss, and nothing is truncated.
+    /// After damage, a gap can begin below the recovery point.
     pub fn gaps_at_open(&self) -> &[i64] {
         &self.gaps_at_open
     }

@@ -444,7 +444,7 @@ fn a_gap_is_damage_only_where_no_offset_may_be_missing() {
 
 #[test]
 fn a_gap_after_an_unflushed_segment_is_reported_and_not_truncated() {
-    for (recovery_point, gaps) in [(0, &[2][..]), (2, &[2]), (4, &[])] {
+    for (recovery_point, gaps) in [(0, &[2][..]), (2, &[2]), (3, &[2]), (4, &[])] {
         let replica = Replica::new(small());
         drop(replica.create());
         fs::write(replica.file(&format!("{FIRST}.log")), batch(0, 2, 0, 0)).unwrap();
@@ -474,6 +474,17 @@ fn a_gap_is_also_reported_after_a_damaged_segment() {
         let (log, _) = replica.open(known);
         assert_eq!((holes(&log), log.gaps_at_open()), (vec![(0, 2)], gaps));
     }
+}
+
+#[test]
+fn the_gap_of_an_emptied_segment_begins_at_the_log_start_offset() {
+    let replica = Replica::new(small());
+    drop(replica.create());
+    fs::write(replica.file("00000000000000000004.log"), batch(4, 1, 0, 0)).unwrap();
+    let known = Known { start_offset: 1, recovery_point: 2, ..Known::default() };
+    let (mut log, _) = replica.open(known);
+    assert_eq!(log.gaps_at_open(), [1]);
+    assert_eq!(log.truncate_to(1, 0).unwrap(), 1);
 }
 
 #[test]

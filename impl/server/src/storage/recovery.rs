@@ -342,22 +342,22 @@ fn open(
         let unopened = |error| Unusable::Unopened { path: replica.path.clone(), error };
         Some(opened.map_err(unopened).transpose())
     });
-    let ends: Ends<'_> = contents
-        .replicas
-        .iter()
-        .zip(&opened)
-        .filter_map(|(replica, opened)| match opened {
-            Some(Some(Ok((log, _)))) => Some(((&*replica.topic, replica.index), log.end_offset())),
-            _ => None,
-        })
-        .collect();
+    let logs = contents.replicas.iter().zip(&opened).filter_map(|(replica, opened)| match opened {
+        Some(Some(Ok((log, _)))) => Some(((&*replica.topic, replica.index), log)),
+        _ => None,
+    });
+    let ends: Ends<'_> = logs.clone().map(|(key, log)| (key, log.end_offset())).collect();
     warn_of_short_logs(directory, &recovery_points, &ends);
+    // A log may be truncated at its gap, and what follows then is not flushed.
+    let first_gap = |log: &Log| log.gaps_at_open().first().copied().unwrap_or(log.end_offset());
+    let lowest_ends: Ends<'_> = logs.map(|(key, log)| (key, first_gap(log))).collect();
     for name in CHECKPOINTS {
+        let ends = if name == RECOVERY_POINT { &lowest_ends } else { &ends };
         // After a power loss, high watermarks are often too high. Space is freed only after the
         // start, so they do not wait for it.
         let corrected = match name {
-            REPLICATION => Some(correct(directory, name, &ends)),
-            _ => opening.retry_until_done(directory, || correct(directory, name, &ends)),
+            REPLICATION => Some(correct(directory, name, ends)),
+            _ => opening.retry_until_done(directory, || correct(directory, name, ends)),
         };
         if let Some(Err(error)) = corrected {
             directory.fail(&error);

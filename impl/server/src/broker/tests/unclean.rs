@@ -108,6 +108,16 @@ async fn a_log_that_cannot_be_truncated_at_its_gap_waits_for_the_next_start() {
 }
 
 #[tokio::test]
+async fn a_segment_that_was_cut_below_the_recovery_point_is_fetched_again() {
+    let setup = Setup::with_gap("cut-below-recovery-point");
+    let file = setup.path.join(RECOVERY_POINT);
+    checkpoint::write_offsets(&file, [("r", 0, 3)].into_iter()).unwrap();
+    let replicas = setup.start();
+    assert_eq!(end_offset(&replicas), Some(2));
+    assert_eq!(checkpoint::read_offsets(&file).unwrap().get(&("r".to_owned(), 0)), Some(&2));
+}
+
+#[tokio::test]
 async fn the_gap_of_a_stray_is_found_after_a_crash_during_its_return() {
     let setup = Setup::with_gap("gap-of-stray");
     let after_gap = setup.path.join(AFTER_GAP);
