@@ -138,3 +138,30 @@ async fn decisions_for_requests_of_clients_are_replayed() {
         assert!(error.contains("the model "), "{asked}: {error}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_decision_is_compared_with_the_log_of_another_controller() {
+    let (_directory, config) = DevDirectory::create(&[]).unwrap();
+    let traces = tempfile::tempdir().unwrap();
+    let trace_dir = Some(traces.path().to_owned());
+    let options = ServerOptions { trace_dir, ..ServerOptions::default() };
+    Node::start(config, options).await.unwrap().stop().await;
+    let text = std::fs::read_to_string(traces.path().join("controller.jsonl")).unwrap();
+    let lines: Vec<_> = text.split_inclusive('\n').collect();
+
+    // The active controller ends after its first decision, and only a standby sees the commit.
+    let decision = lines.iter().position(|line| line.starts_with(r#"{"decision""#)).unwrap();
+    let kinds = [r#"{"controller""#, r#"{"start""#, r#"{"quorum""#];
+    let is_of_standby =
+        |line: &&str| kinds.iter().any(|kind| line.starts_with(kind)) && !line.contains("Leader");
+    let standby: String = lines.iter().copied().filter(is_of_standby).collect();
+    let files = ["active", "standby"].map(|name| traces.path().join(name));
+    std::fs::write(&files[0], lines[..=decision].concat()).unwrap();
+    std::fs::write(&files[1], &standby).unwrap();
+    replay(&files).unwrap();
+
+    // The bytes of "group.v" in the name of a feature.
+    std::fs::write(&files[1], standby.replacen("67726f75702e76", "67726f75702e77", 1)).unwrap();
+    let error = replay(&files).unwrap_err();
+    assert_eq!(error.rules(), ["LogHasDecidedRecords"], "{error}");
+}

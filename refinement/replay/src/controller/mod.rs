@@ -12,11 +12,13 @@
 //! | `term.rs` | the records of each decision |
 //! | `process.rs` | the steps of the core against the quorum |
 //! | `log.rs` | loaded and published metadata against the committed log |
+//! | `copies.rs` | the committed records of each controller against the decisions of the others |
 //! | `sessions.rs` | the sessions of brokers, and their expiry |
 //! | `responses.rs`, `wire.rs` | each response against its decision and its commit |
 //!
 //! [`history()`] returns the decisions themselves.
 
+mod copies;
 mod history;
 mod log;
 mod process;
@@ -34,6 +36,7 @@ use kraftig_spec::types::{Epoch, NodeId, Offset};
 
 use crate::lines::Lines;
 use crate::{Deviation, ReplayError, Trace};
+use copies::Copies;
 pub use history::{TracedDecision, history};
 use log::Snapshots;
 use process::Process;
@@ -146,6 +149,7 @@ struct Controllers {
     done: Replayed,
     terms: BTreeMap<Epoch, Term>,
     snapshots: Snapshots,
+    copies: Copies,
     /// The last term of the current trace. `None` after a gap or a start.
     current: Option<Epoch>,
     /// The current process, if it writes format 3.
@@ -163,7 +167,8 @@ pub fn replay(files: &[PathBuf]) -> Result<Replayed, ReplayError> {
     for file in files {
         controllers.replay(file)?;
     }
-    let Controllers { mut done, terms, snapshots, .. } = controllers;
+    let Controllers { mut done, terms, snapshots, copies, .. } = controllers;
+    copies.check()?;
     done.terms = terms.len() as u64;
     done.handovers = handovers(&terms)?;
     done.images += snapshots.check()?;
@@ -205,6 +210,7 @@ impl Controllers {
             Rule::ControllerTraceIsWellFormed.checked();
             if let TraceRecord::Quorum(Notification::Committed { batches, .. }) = &record {
                 commit = batches.last().map(|last| Commit { end: last.end, place: place.clone() });
+                self.copies.receive(batches, &place);
             }
             self.observe(record, &place).map_err(|deviation| place.error(deviation))?;
         }
@@ -257,6 +263,9 @@ impl Controllers {
                 Rule::DecidesLikeModel.excused("the trace has a gap");
                 return Ok(());
             }
+        }
+        if let Some(epoch) = self.current {
+            self.copies.decide(epoch, taken);
         }
         let done = &mut self.done;
         done.records += taken.records.len() as u64;
