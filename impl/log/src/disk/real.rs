@@ -50,6 +50,10 @@ impl Handle {
 
     pub(super) fn read_vec_at(&self, len: usize, position: u64) -> io::Result<Vec<u8>> {
         let mut bytes = Vec::with_capacity(len);
+        if !serves_requests() {
+            // No other task needs this thread while it waits for the disk.
+            return self.read_rest(&mut bytes, len, position).map(|()| bytes);
+        }
         match self.read_cached(&mut bytes, len, position) {
             CachedRead::Complete => {}
             CachedRead::Incomplete => wait_for_disk(|| self.read_rest(&mut bytes, len, position))?,
@@ -71,10 +75,9 @@ impl Handle {
         Ok(())
     }
 
-    /// Reads without waiting for the disk. Only threads that serve requests need to know the
-    /// difference.
+    /// Reads without waiting for the disk.
     fn read_cached(&self, bytes: &mut Vec<u8>, len: usize, position: u64) -> CachedRead {
-        if !serves_requests() || self.lacks_cached_reads.load(Ordering::Relaxed) {
+        if self.lacks_cached_reads.load(Ordering::Relaxed) {
             return CachedRead::Unsupported;
         }
         let read = os::read_cached(&self.file, bytes, len, position);

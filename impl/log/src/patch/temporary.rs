@@ -5,14 +5,13 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use kraftig_host::os;
-
 use crate::disk::{self, DiskError, File};
+use crate::page_cache::WriteBack;
 use crate::read::{ReadSlice, StoredBatches};
 use crate::segment::{log_path, marked};
 
 /// Size of a read or a write in bytes.
-const CHUNK: u64 = 1 << 20;
+const CHUNK: u32 = 1 << 20;
 /// Disk space in bytes to leave free for appends, or the size of the file if that is smaller.
 const MIN_FREE_BYTES: u64 = 64 << 20;
 
@@ -44,7 +43,7 @@ impl Temporary {
 
     pub(super) fn push(&mut self, bytes: &[u8]) -> Result<(), DiskError> {
         self.buffer.extend_from_slice(bytes);
-        if self.buffer.len() as u64 >= CHUNK {
+        if self.buffer.len() >= CHUNK as usize {
             self.write()?;
         }
         Ok(())
@@ -57,7 +56,7 @@ impl Temporary {
         bytes: Range<u64>,
         pace: &mut dyn FnMut(usize),
     ) -> Result<(), DiskError> {
-        for chunk in chunks(bytes, CHUNK) {
+        for chunk in chunks(bytes, CHUNK.into()) {
             let size = (chunk.end - chunk.start) as usize;
             self.push(&source.read_vec_at(size, chunk.start)?)?;
             pace(size);
@@ -94,11 +93,12 @@ impl Temporary {
         if size > self.written {
             self.check_disk_space()?;
             file.write_at(&self.buffer, self.written)?;
-            // A flush of many dirty pages would delay the appends of other logs. The last page
-            // of the file would change again.
-            let complete = |position: u64| position - position % CHUNK;
-            if complete(self.written) < complete(size) {
-                os::start_write_back(file.as_std(), complete(self.written)..complete(size));
+            // A flush of many dirty pages would delay the appends of other logs. A large file
+            // would also displace their records from the cache.
+            let [mut from, to] = [self.written, size].map(|it| it.try_into().unwrap_or(u32::MAX));
+            from -= from % CHUNK;
+            if let Some(part) = WriteBack::take(&file, &mut from, to, CHUNK) {
+                part.followed_by(size).start();
             }
             self.buffer.clear();
             self.written = size;
