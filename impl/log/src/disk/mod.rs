@@ -102,8 +102,8 @@ impl File {
         at("read", &self.path, self.inner.read_vec_at(len, position))
     }
 
-    /// Returns whether a thread that serves requests would wait for the disk to read the byte at
-    /// `position`, which must exist. Returns `false` if the system does not tell.
+    /// Returns whether reading the byte at `position`, which must exist, would wait for the disk.
+    /// Returns `false` if the system does not tell.
     pub(crate) fn is_uncached(&self, position: u64) -> bool {
         self.inner.is_uncached(position)
     }
