@@ -1,5 +1,6 @@
 //! Opens the segments of a log: by their indexes, by a recovery, or by a survey of their damage.
 
+use std::ops::Range;
 use std::path::Path;
 
 use kraftig_spec::partition::Epochs;
@@ -7,7 +8,7 @@ use kraftig_wire::batch::StoredHeader;
 
 use crate::batches::first_offset_of;
 use crate::config::LogConfig;
-use crate::damage::{Inspection, contradicts, has_hole, holes_within};
+use crate::damage::{Inspection, contradicts, has_hole, holes_within, typed};
 use crate::disk::ignore_full_disk;
 use crate::error::LogError;
 use crate::manifest::Manifest;
@@ -90,7 +91,7 @@ impl<'a> Loader<'a> {
             } else if is_safe {
                 self.load(&mut segment, next_base)?
             } else {
-                self.recover(&mut segment, index == 0)?
+                self.recover(&mut segment, index == 0, next_base)?
             };
             let end = if let Some(end) = opened {
                 end
@@ -118,13 +119,23 @@ impl<'a> Loader<'a> {
         Ok(segments)
     }
 
+    /// Returns the offsets that the log lacks if a segment reaches only up to `end`.
+    fn gap(&self, end: i64, next_base: i64) -> Range<i64> {
+        end.max(self.known.start_offset).max(self.manifest.start)..next_base
+    }
+
     /// Notes a gap if a segment reaches only up to `end`. A flushed one always counts as reaching
-    /// the next one. If the recovery point is in the gap, damage has cut the segment.
+    /// the next one.
     fn note_gap(&mut self, end: i64, next_base: i64) {
-        let gap = end.max(self.known.start_offset).max(self.manifest.start);
-        if gap < next_base {
-            self.gaps.push(gap);
+        let gap = self.gap(end, next_base);
+        if !gap.is_empty() {
+            self.gaps.push(gap.start);
         }
+    }
+
+    /// Returns the hole of a segment that reaches only up to `end`, although more was flushed.
+    fn lost_tail(&self, end: i64, next_base: Option<i64>) -> Option<Range<i64>> {
+        next_base.map(|next| self.gap(end, next)).filter(|gap| self.known.is_hole(gap))
     }
 
     /// Opens a flushed segment by its indexes, or rebuilds them. Returns its end, or `None` if its
@@ -209,6 +220,10 @@ impl<'a> Loader<'a> {
             inspection.offsets.end = inspection.find_end(self.expected_end(base))?;
         }
         let mut survey = inspection.run_now()?;
+        if let Some(lost) = self.lost_tail(survey.end(), next_base) {
+            inspection.holes.insert(typed(&lost));
+            survey = inspection.run_now()?;
+        }
         // No crash damages what is before the log start offset.
         let (start, flushed) = (self.manifest.start, self.known.recovery_point);
         let holes = survey.holes.ranges().iter().filter(|hole| may_be_torn && hole.end.0 > start);
@@ -229,8 +244,7 @@ impl<'a> Loader<'a> {
             }
         }
         if !is_safe && !is_last {
-            let hole_ends = holes_within(&survey.holes, base..end).map(|hole| hole.end);
-            self.note_gap(hole_ends.fold(survey.segment.summary.end.max(base), i64::max), end);
+            self.note_gap(survey.end(), end);
         }
         segment.distrust(end, entry.as_ref());
         segment.adopt(self.directory, end, survey)?;
@@ -249,7 +263,12 @@ impl<'a> Loader<'a> {
 
     /// Checks each batch of a segment that a crash may have damaged, and takes the epochs from the
     /// batches. Returns its end, or `None` if flushed batches may be damaged.
-    fn recover(&mut self, segment: &mut Segment, is_first: bool) -> Result<Option<i64>, LogError> {
+    fn recover(
+        &mut self,
+        segment: &mut Segment,
+        is_first: bool,
+        next_base: Option<i64>,
+    ) -> Result<Option<i64>, LogError> {
         let Known { contiguous, recovery_point, .. } = self.known;
         let (base, size) = (segment.base, segment.size);
         let before = self.epochs.clone();
@@ -286,7 +305,8 @@ impl<'a> Loader<'a> {
                 read_to = header.next_offset();
                 Ok(())
             })?;
-        let Some(scan) = scan.filter(|scan| !has_wrong_epoch || scan.damage.is_some()) else {
+        let is_intact = |end| !has_wrong_epoch && self.lost_tail(end, next_base).is_none();
+        let Some(scan) = scan.filter(|scan| scan.damage.is_some() || is_intact(scan.end)) else {
             self.epochs = before;
             return Ok(None);
         };

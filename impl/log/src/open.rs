@@ -1,6 +1,7 @@
 //! Opens existing logs: by their indexes after a clean shutdown, by reading the segments after a
 //! crash.
 
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -41,11 +42,22 @@ pub struct Known {
     /// `replication-offset-checkpoint`: the markers below this offset are committed. It is also
     /// needed if the file of [`Log::purged`] is damaged.
     pub high_watermark: i64,
-    /// `cleaner-offset-checkpoint`: needed only if the file of [`Log::purged`] is damaged.
+    /// `cleaner-offset-checkpoint`: below this offset, a gap is no sign of damage. It is also needed
+    /// if the file of [`Log::purged`] is damaged.
     pub compacted_end: i64,
     /// Whether the topic may be tiered. A log without a manifest then starts at `start_offset`,
     /// even if its first segment begins later. See [`Log::log_start`].
     pub may_be_tiered: bool,
+}
+
+impl Known {
+    /// Returns whether a `gap` at the end of a segment is a hole. The recovery point is the end of a
+    /// flushed batch, so only damage or compaction can leave it inside of a gap.
+    pub(crate) fn is_hole(&self, gap: &Range<i64>) -> bool {
+        !self.clean
+            && (self.compacted_end..self.recovery_point).contains(&gap.start)
+            && self.recovery_point < gap.end
+    }
 }
 
 /// The result of the recovery of a log.
@@ -200,7 +212,7 @@ impl Log {
     ///
     /// A power loss may take whole batches from the end of a segment and leave the next segment.
     /// Compaction causes the same, so the files alone do not show a loss, and nothing is truncated.
-    /// After damage, a gap can begin below the recovery point.
+    /// If flushed batches are missing, there is a [hole](Self::holes) instead.
     pub fn gaps_at_open(&self) -> &[i64] {
         &self.gaps_at_open
     }

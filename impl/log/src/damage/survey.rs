@@ -271,6 +271,12 @@ impl Survey {
         }
     }
 
+    /// Returns the offset after its last batch or hole.
+    pub(crate) fn end(&self) -> i64 {
+        let batches = self.segment.summary.end.max(self.segment.base);
+        self.holes.ranges().last().map_or(batches, |hole| hole.end.0.max(batches))
+    }
+
     /// Adds a batch to the indexes and epochs. Returns whether it contradicts the expected epochs.
     fn note(&mut self, inspection: &Inspection, header: &StoredHeader) -> bool {
         if let Some(batch) = header.batch()

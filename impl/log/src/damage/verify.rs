@@ -171,6 +171,10 @@ impl Check<'_> {
             }
             self.manifest.add_hole(&hole);
         }
+        let gap = next_base.map(|next| survey.end().max(self.manifest.start)..next);
+        if let Some(lost) = gap.filter(|gap| self.known.is_hole(gap)) {
+            self.manifest.add_hole(&lost);
+        }
         if is_flushed && survey.is_intact && size > 0 {
             self.has_wrong_epochs |= survey.contradicts_epochs;
             if !indexes.is_some_and(|it| it.is_right(&survey.segment, next_base.is_some())) {

@@ -11,6 +11,7 @@ mod log;
 mod model;
 mod page_cache;
 mod patches;
+mod recovery;
 mod searches;
 mod snapshot_power_loss;
 mod tiers;

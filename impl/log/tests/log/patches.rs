@@ -1,11 +1,12 @@
 //! Tests the repair of holes, the records that are set aside, and the check of a stopped log.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use crate::common::{Replica, TOPIC, batch, content, holes, listing, small};
-use kraftig_log::disk::simulated::{Disk, Fault};
+use kraftig_log::disk::simulated::{Access, Disk, Fault};
 use kraftig_log::{Known, Log, LogConfig, LogError, Patch, Remedy, disk, verify};
 
 /// The log has the offsets from `START` to `END`, in batches of one record and of the same size.
@@ -63,6 +64,16 @@ fn flip(directory: &Path, offset: i64) {
     file.read_exact_at(&mut byte, position).unwrap();
     file.write_at(&[byte[0] ^ 1], position).unwrap();
     file.sync().unwrap();
+}
+
+fn flip_two_records(directory: &Path) {
+    flip(directory, 112);
+    flip(directory, 116);
+}
+
+fn remove_second_segment(directory: &Path) {
+    disk::remove(&segment(directory, SECOND)).unwrap();
+    disk::sync_dir(directory).unwrap();
 }
 
 /// Opens the log, and verifies all of its segments.
@@ -147,7 +158,7 @@ fn a_repair_restores_the_producers_that_were_replayed_across_the_hole() {
 fn a_missing_segment_is_filled_by_several_donors() {
     let replica = Replica::new(config());
     write(&replica.path());
-    disk::remove(&segment(&replica.path(), SECOND)).unwrap();
+    remove_second_segment(&replica.path());
     let mut log = open(&replica.path(), CLEAN);
     let mut patch = begin(&mut log);
     let mut offered = batches(SECOND..END);
@@ -163,6 +174,26 @@ fn a_missing_segment_is_filled_by_several_donors() {
     assert_eq!(holes(&log), [(113, 120)]);
     repair(&mut log).unwrap();
     assert_eq!(content(&mut log), batches(START..END));
+}
+
+#[test]
+fn a_missing_segment_is_written_once() {
+    let disk = Disk::mount(Path::new("/simulated/written-once"));
+    let directory = disk.path().join("t-0");
+    write(&directory);
+    remove_second_segment(&directory);
+    let mut log = open(&directory, CLEAN);
+    let written = Arc::new(Mutex::new(BTreeSet::new()));
+    let seen = written.clone();
+    disk.observe(move |access, path| {
+        if access == Access::Write && path.to_string_lossy().ends_with(".log.deleted") {
+            seen.lock().unwrap().insert(path.to_owned());
+        }
+        Ok(())
+    });
+    repair(&mut log).unwrap();
+    assert_eq!(content(&mut log), batches(START..END));
+    assert_eq!(written.lock().unwrap().len(), 1, "{written:?}");
 }
 
 #[test]
@@ -354,8 +385,9 @@ fn a_stopped_log_is_checked_without_a_change() {
     assert_eq!(listing(&directory), before);
 }
 
-/// Cuts the power at every change of a repair. Returns the number of changes, or what was lost.
-fn everywhere(name: &str, fault: Option<Fault>) -> Result<u64, String> {
+/// Cuts the power at every change of the repair of `damage`. Returns the number of changes, or what
+/// was lost.
+fn everywhere(name: &str, damage: fn(&Path), fault: Option<Fault>) -> Result<u64, String> {
     let path = Path::new("/simulated").join(name);
     let left = Path::new("/simulated").join(format!("{name}-left"));
     let mut changes = 0;
@@ -363,9 +395,9 @@ fn everywhere(name: &str, fault: Option<Fault>) -> Result<u64, String> {
         let disk = Disk::mount(&path);
         let directory = path.join("t-0");
         write(&directory);
-        flip(&directory, 112);
-        flip(&directory, 116);
+        damage(&directory);
         let mut log = open(&directory, CLEAN);
+        let damaged = holes(&log);
         disk.set_fault(fault);
         disk.power_off_after(changes);
         let is_done = repair(&mut log).is_ok();
@@ -373,8 +405,7 @@ fn everywhere(name: &str, fault: Option<Fault>) -> Result<u64, String> {
             let _left = disk.after_power_loss(&left, seed);
             let mut log = open(&left.join("t-0"), CRASHED);
             let found = holes(&log);
-            let is_pending =
-                |hole: &(i64, i64)| !is_done && [(112, 113), (116, 117)].contains(hole);
+            let is_pending = |hole: &(i64, i64)| !is_done && damaged.contains(hole);
             if !found.iter().all(is_pending) || log.condition().lost_end.is_some() {
                 return Err(format!("{found:?} after {:?}, seed {seed}", disk.lost_at()));
             }
@@ -393,12 +424,20 @@ fn everywhere(name: &str, fault: Option<Fault>) -> Result<u64, String> {
 
 #[test]
 fn the_power_may_go_at_any_change_of_a_repair() {
-    let changes = everywhere("patch", None).unwrap();
+    let changes = everywhere("patch", flip_two_records, None).unwrap();
     assert!(changes > 20, "{changes}");
 }
 
-/// Checks that the test above detects missing flushes.
+#[test]
+fn the_power_may_go_at_any_change_of_the_repair_of_a_missing_segment() {
+    let changes = everywhere("missing", remove_second_segment, None).unwrap();
+    assert!(changes > 10, "{changes}");
+}
+
+/// Checks that the tests above detect missing flushes.
 #[test]
 fn a_repair_on_a_disk_that_does_not_flush_loses() {
-    everywhere("broken-patch", Some(Fault::FlushDoesNothing)).unwrap_err();
+    let fault = Some(Fault::FlushDoesNothing);
+    everywhere("broken-patch", flip_two_records, fault).unwrap_err();
+    everywhere("broken-missing", remove_second_segment, fault).unwrap_err();
 }

@@ -19,6 +19,7 @@ use kraftig_log::partition_dir::{self, PartitionDir};
 use kraftig_log::{Known, Log, LogConfig, LogError};
 use kraftig_spec::broker::trace::Moment;
 use kraftig_spec::controller::{Image, check_topic_name};
+use kraftig_spec::types::Offset;
 use rustix::process::{Resource, getrlimit};
 
 use super::directory::{LogDirectory, is_out_of_descriptors};
@@ -349,8 +350,11 @@ fn open(
     let ends: Ends<'_> = logs.clone().map(|(key, log)| (key, log.end_offset())).collect();
     warn_of_short_logs(directory, &recovery_points, &ends);
     // A log may be truncated at its gap, and what follows then is not flushed.
-    let first_gap = |log: &Log| log.gaps_at_open().first().copied().unwrap_or(log.end_offset());
-    let lowest_ends: Ends<'_> = logs.map(|(key, log)| (key, first_gap(log))).collect();
+    let lowest_end = |log: &Log| match log.gaps_at_open().first() {
+        Some(gap) => end_after_truncation(log, *gap),
+        None => log.end_offset(),
+    };
+    let lowest_ends: Ends<'_> = logs.map(|(key, log)| (key, lowest_end(log))).collect();
     for name in CHECKPOINTS {
         let ends = if name == RECOVERY_POINT { &lowest_ends } else { &ends };
         // After a power loss, high watermarks are often too high. Space is freed only after the
@@ -384,6 +388,11 @@ fn open(
         found.insert(replica.index, Found { path: replica.path.clone(), log, high_watermark, gap });
     }
     (found, is_complete)
+}
+
+/// Returns where a truncation at `gap` would end the log: before a hole that reaches up to there.
+pub(super) fn end_after_truncation(log: &Log, gap: i64) -> i64 {
+    log.holes().truncation_end(Offset(gap)).0
 }
 
 /// Opens the log in `path`. Returns `None` if that directory holds no replica.

@@ -48,7 +48,7 @@ pub(super) fn store_offsets(
     let flushed = log.flush(now_ms())?;
     let mut offsets = vec![
         // If the node crashes while it takes the stray back, the next start finds the gap again.
-        (RECOVERY_POINT, 0, gap.unwrap_or(flushed)),
+        (RECOVERY_POINT, 0, gap.map_or(flushed, |it| recovery::end_after_truncation(log, it))),
         (LOG_START, 0, log.log_start()),
         (HIGH_WATERMARK, 0, high_watermark),
     ];

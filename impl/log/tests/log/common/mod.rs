@@ -11,6 +11,8 @@ use kraftig_wire::batch::BatchBuilder;
 use tempfile::TempDir;
 
 pub(crate) const TOPIC: TopicId = TopicId(Uuid([7; 16]));
+/// The name of the files of the first segment, without their extension.
+pub(crate) const FIRST: &str = "00000000000000000000";
 
 /// Returns a configuration with small segments and indexes, so that a little data fills several of
 /// them.
@@ -119,4 +121,19 @@ pub(crate) fn listing(directory: &Path) -> Vec<(String, u64)> {
 pub(crate) fn content(log: &mut Log) -> Vec<u8> {
     let start = log.start_offset();
     log.batches_from(start).unwrap().flat_map(|batch| batch.unwrap().bytes().to_vec()).collect()
+}
+
+/// Appends batches of one to three records until the log has rolled twice. Returns their bytes.
+pub(crate) fn fill(log: &mut Log, epoch: i32) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    let mut rolls = 0;
+    let mut time = 1000;
+    while rolls < 2 {
+        // Timestamps are not monotonic, like those of clients.
+        time += if log.end_offset() % 5 == 0 { -30 } else { 20 };
+        let batch = batch(log.end_offset(), 1 + (log.end_offset() % 3) as usize, epoch, time);
+        rolls += i32::from(log.append(&batch, 0).unwrap().rolled);
+        bytes.extend_from_slice(&batch);
+    }
+    bytes
 }

@@ -3,15 +3,17 @@
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use kraftig_log::Log;
 use kraftig_log::checkpoint::{self, RECOVERY_POINT, REPLICATION};
 use kraftig_log::disk;
 use kraftig_log::disk::simulated::{Access, Disk};
+use kraftig_log::{Known, Log};
 use rustix::io::Errno;
 
 use super::*;
 use crate::storage::OpenError;
 
+const FIRST: &str = "r-0/00000000000000000000.log";
+const FIRST_INDEX: &str = "r-0/00000000000000000000.index";
 const AFTER_GAP: &str = "r-0/00000000000000000004.log";
 
 /// A log directory on a simulated disk, in which "r-0" has the offsets 0 and 1.
@@ -52,19 +54,24 @@ impl Setup {
         result
     }
 
-    /// Starts after a crash. The next leader of "r-0" is another broker, which is down, so a stray
-    /// is needed, and a log is truncated at its gap.
+    /// Starts after a crash.
     fn start(&self) -> Arc<ReplicaManager> {
-        let mut topic = topic("r", 9, 1);
-        let partition = Arc::make_mut(topic.partitions.get_mut(&0).unwrap());
-        (partition.replicas, partition.directories) = (vec![NODE, NodeId(2)], Vec::new());
-        (partition.leader, partition.isr) = (None, vec![NodeId(2)]);
-        let mut image = Image::default();
-        put(&mut image, topic);
         let replicas = open(&self.path, false);
-        replicas.apply(&Image::default(), &image);
+        replicas.apply(&Image::default(), &without_leader());
         replicas
     }
+}
+
+/// The next leader of "r-0" is another broker, which is down. So a stray is needed, and a log is
+/// truncated at its gap.
+fn without_leader() -> Image {
+    let mut topic = topic("r", 9, 1);
+    let partition = Arc::make_mut(topic.partitions.get_mut(&0).unwrap());
+    (partition.replicas, partition.directories) = (vec![NODE, NodeId(2)], Vec::new());
+    (partition.leader, partition.isr) = (None, vec![NodeId(2)]);
+    let mut image = Image::default();
+    put(&mut image, topic);
+    image
 }
 
 fn stored(base: i64, count: usize) -> Vec<u8> {
@@ -86,7 +93,7 @@ async fn a_log_that_cannot_be_closed_is_recovered_from_its_checkpoints() {
     }
     let replicas = setup.start();
     // The flush opens this file.
-    setup.fail(Access::Read, setup.path.join("r-0/00000000000000000000.index"), Errno::IO);
+    setup.fail(Access::Read, setup.path.join(FIRST_INDEX), Errno::IO);
     assert!(replicas.close().is_empty());
     assert!(!replicas.directories[0].is_offline(), "only a segment is to blame");
     for file in &files {
@@ -108,12 +115,58 @@ async fn a_log_that_cannot_be_truncated_at_its_gap_waits_for_the_next_start() {
 }
 
 #[tokio::test]
-async fn a_segment_that_was_cut_below_the_recovery_point_is_fetched_again() {
+async fn a_truncation_that_fails_after_it_has_lowered_the_end_waits_for_the_next_start() {
+    let setup = Setup::with_gap("half-truncated");
+    let replicas = open(&setup.path, false);
+    let fails = setup.fail(Access::Truncate, setup.path.join(FIRST), Errno::NOSPC);
+    replicas.apply(&Image::default(), &without_leader());
+    assert!(!disk::exists(&setup.path.join(AFTER_GAP)).unwrap());
+    assert!(!replicas.directories[0].is_offline());
+    assert_eq!(end_offset(&replicas), None);
+    fails.store(false, Ordering::Release);
+    assert!(replicas.close().is_empty());
+    assert_eq!(end_offset(&setup.start()), Some(2));
+}
+
+#[tokio::test]
+async fn no_shutdown_is_clean_after_an_unknown_log_could_not_be_closed() {
+    for errno in [None, Some(Errno::MFILE)] {
+        let setup = Setup::new(&format!("unknown-{}", errno.is_some()));
+        let replicas = open(&setup.path, false);
+        let fails = errno.map(|it| setup.fail(Access::Read, setup.path.join(FIRST_INDEX), it));
+        // A node that cannot read all of the metadata closes unknown logs at once.
+        let (mut partial, reason) = (Image::default(), controller::ReplayFault::Unknown(9));
+        let error = controller::ReplayError { offset: partial.end, api_key: 0, reason };
+        partial.unreplayed = Some(Arc::new(error));
+        replicas.apply(&Image::default(), &partial);
+        if let Some(fails) = fails {
+            fails.store(false, Ordering::Release);
+        }
+        assert!(!replicas.directories[0].is_offline());
+        assert_eq!(replicas.close().is_empty(), errno.is_some());
+    }
+}
+
+#[tokio::test]
+async fn a_segment_that_was_cut_below_the_recovery_point_costs_no_later_record() {
     let setup = Setup::with_gap("cut-below-recovery-point");
     let file = setup.path.join(RECOVERY_POINT);
     checkpoint::write_offsets(&file, [("r", 0, 3)].into_iter()).unwrap();
-    let replicas = setup.start();
-    assert_eq!(end_offset(&replicas), Some(2));
+    assert_eq!(end_offset(&setup.start()), Some(5));
+}
+
+#[tokio::test]
+async fn the_recovery_point_falls_below_a_hole_that_the_truncation_at_a_gap_removes() {
+    let setup = Setup::with_gap("gap-after-hole");
+    // The offsets 2 and 3 are a hole, and the segment after them is empty.
+    disk::open(&setup.path.join(AFTER_GAP)).unwrap().set_len(0).unwrap();
+    let last = disk::create(&setup.path.join("r-0/00000000000000000008.log")).unwrap();
+    last.write_at(&stored(8, 1), 0).unwrap();
+    let known = Known { recovery_point: 3, ..Known::default() };
+    drop(Log::open(&setup.path.join("r-0"), known, Arc::default(), now_ms()).unwrap());
+    let file = setup.path.join(RECOVERY_POINT);
+    checkpoint::write_offsets(&file, [("r", 0, 4)].into_iter()).unwrap();
+    assert_eq!(end_offset(&setup.start()), Some(2));
     assert_eq!(checkpoint::read_offsets(&file).unwrap().get(&("r".to_owned(), 0)), Some(&2));
 }
 
