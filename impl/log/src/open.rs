@@ -42,8 +42,8 @@ pub struct Known {
     /// `replication-offset-checkpoint`: the markers below this offset are committed. It is also
     /// needed if the file of [`Log::purged`] is damaged.
     pub high_watermark: i64,
-    /// `cleaner-offset-checkpoint`: below this offset, a gap is no sign of damage. It is also needed
-    /// if the file of [`Log::purged`] is damaged.
+    /// `cleaner-offset-checkpoint`: below this offset, a gap is no sign of damage. It is also
+    /// needed if the file of [`Log::purged`] is damaged.
     pub compacted_end: i64,
     /// Whether the topic may be tiered. A log without a manifest then starts at `start_offset`,
     /// even if its first segment begins later. See [`Log::log_start`].
@@ -51,8 +51,8 @@ pub struct Known {
 }
 
 impl Known {
-    /// Returns whether a `gap` at the end of a segment is a hole. The recovery point is the end of a
-    /// flushed batch, so only damage or compaction can leave it inside of a gap.
+    /// Returns whether a `gap` at the end of a segment is a hole. The recovery point is the end of
+    /// a flushed batch, so only damage or compaction can leave it inside of a gap.
     pub(crate) fn is_hole(&self, gap: &Range<i64>) -> bool {
         !self.clean
             && (self.compacted_end..self.recovery_point).contains(&gap.start)

@@ -156,6 +156,16 @@ async fn a_segment_that_was_cut_below_the_recovery_point_costs_no_later_record()
 }
 
 #[tokio::test]
+async fn the_recovery_point_passes_a_hole_that_is_given_up() {
+    let setup = Setup::with_gap("given-up");
+    checkpoint::write_offsets(&setup.path.join(RECOVERY_POINT), [("r", 0, 3)].into_iter()).unwrap();
+    let replicas = setup.start();
+    let partition = replicas.find(TopicRef::Name("r"), 0).unwrap();
+    assert_eq!(partition.give_up_hole(2..4, now_ms()), Ok(2..4));
+    assert!(partition.is_flushed(5));
+}
+
+#[tokio::test]
 async fn the_recovery_point_falls_below_a_hole_that_the_truncation_at_a_gap_removes() {
     let setup = Setup::with_gap("gap-after-hole");
     // The offsets 2 and 3 are a hole, and the segment after them is empty.

@@ -129,6 +129,11 @@ impl Partition {
         donor: Option<NodeId>,
         now: i64,
     ) -> Result<(), ErrorCode> {
+        // While the recovery point is inside of the segment, a start would take a gap at its end
+        // for a new hole.
+        if self.with_log(|log, _| log.has_unflushed_segments()) == Some(true) {
+            self.flush(now)?;
+        }
         let offsets = patched.offsets();
         let mut state = self.lock();
         state.trace_existing_log();
