@@ -359,9 +359,9 @@ public class MixedGroups extends GroupHarness {
         String before = state;
         describe();
         if (before.equals("consumers") && state.equals("PreparingRebalance")) {
-            // Any member leads a group that comes from the consumer protocol.
+            // Any member leads a group that comes from the consumer protocol. Kraftig's record names none.
             String leader = members.iterator().next();
-            effects.replaceAll(line -> line.startsWith("write") ? line.replaceFirst("[a-z] leads", leader + " leads") : line);
+            effects.replaceAll(line -> line.startsWith("write") ? line.replaceFirst(" [a-z]+, [a-z] leads", "") : line);
             try {
                 var manager = GroupCoordinatorShard.class.getDeclaredField("groupMetadataManager");
                 manager.setAccessible(true);

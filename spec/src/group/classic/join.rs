@@ -144,8 +144,8 @@ impl ClassicStep<'_> {
         }
         if self.group.members.is_empty() {
             self.group.protocol_type = Some(join.protocol_type);
+            self.group.leader.get_or_insert_with(|| id.clone());
         }
-        self.group.leader.get_or_insert_with(|| id.clone());
         let member = Member {
             instance: join.instance,
             client: join.client,

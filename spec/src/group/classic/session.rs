@@ -8,15 +8,16 @@ use crate::group::state::{MemberId, Text};
 use crate::group::step::Step;
 
 impl Step<'_> {
-    /// Restarts the session timeouts of all members after a replay.
+    /// Restarts the session timeouts of all members after a replay, and a rebalance that is due.
     pub(in crate::group) fn start_classic(&mut self) {
         let Some(mut step) = self.classic() else { return };
         for id in step.group.members.keys().cloned().collect::<Vec<_>>() {
             step.restart_session(&id);
         }
         let max = usize::try_from(step.context.config.group_max_size).unwrap_or_default();
-        if step.group.members.len() > max {
-            // The limit was lowered. The first members to rejoin remain.
+        // The limit was lowered. The first members to rejoin remain.
+        let is_too_large = step.group.members.len() > max;
+        if is_too_large || step.group.is_downgraded() {
             step.prepare_rebalance();
         }
     }

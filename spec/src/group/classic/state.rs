@@ -119,7 +119,8 @@ impl Member {
 #[mutable]
 impl Classic {
     /// Creates the group from the members of a consumer group. Returns `None` if they have no
-    /// protocol in common.
+    /// protocol in common. It has no leader until its next generation: that is how its record shows
+    /// a later coordinator that the rebalance is still due.
     pub(in crate::group) fn of_consumers(
         epoch: i32,
         now: i64,
@@ -131,7 +132,7 @@ impl Classic {
             since: now,
             protocol_type: Some(CONSUMER.into()),
             protocol: None,
-            leader: members.keys().next().cloned(),
+            leader: None,
             members,
             pending: BTreeSet::new(),
         };
@@ -142,6 +143,12 @@ impl Classic {
     /// Whether the group has no members and no rebalance in progress.
     pub(in crate::group) fn is_empty(&self) -> bool {
         self.state == State::Empty
+    }
+
+    /// Whether the group [was a consumer group](Self::of_consumers), and has had no generation
+    /// since. Members may not know their assignments, and some partitions may be in none.
+    pub(in crate::group) fn is_downgraded(&self) -> bool {
+        self.leader.is_none() && !self.members.is_empty()
     }
 
     /// Whether the generation is complete.

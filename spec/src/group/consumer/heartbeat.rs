@@ -42,6 +42,7 @@ impl Step<'_> {
             }
         }
         let upgraded_in = upgraded.as_ref().map(|consumer| consumer.epoch);
+        let was_downgraded = matches!(&self.group.kind, Kind::Classic(it) if it.is_downgraded());
         if let Some(consumer) = upgraded {
             self.upgrade(consumer);
         }
@@ -56,7 +57,7 @@ impl Step<'_> {
         // A static member that replaces a classic one begins no epoch. The classic group may have
         // been in a rebalance, or not have noticed new partitions yet.
         if upgraded_in == Some(self.consumer().epoch)
-            && !self.consumer().targets_match(self.context.topics)
+            && (was_downgraded || !self.consumer().targets_match(self.context.topics))
         {
             self.maybe_bump_group_epoch(true);
         }
