@@ -8,11 +8,12 @@ use kraftig_wire::batch::StoredHeader;
 
 use crate::batches::first_offset_of;
 use crate::config::LogConfig;
-use crate::damage::{Inspection, contradicts, has_hole, holes_within, typed};
+use crate::damage::{Inspection, begins_in_epochs, contradicts, has_hole, holes_within, typed};
 use crate::disk::ignore_full_disk;
 use crate::error::LogError;
 use crate::manifest::Manifest;
 use crate::open::{Known, Recovery};
+use crate::recover::Rejection;
 use crate::segment::{Segment, log_path};
 
 /// Opens the segments of a log in order.
@@ -214,6 +215,7 @@ impl<'a> Loader<'a> {
             holes: self.manifest.holes.clone(),
             epochs: self.stored_epochs.cloned().unwrap_or_default(),
             epochs_from: self.manifest.epochs_from,
+            unflushed_from: may_be_torn.then_some(self.known.recovery_point),
             ..Inspection::new(path, offsets, entry.map_or(size, |it| it.size), self.config)
         };
         if next_base.is_none() {
@@ -224,10 +226,7 @@ impl<'a> Loader<'a> {
             inspection.holes.insert(typed(&lost));
             survey = inspection.run_now()?;
         }
-        // No crash damages what is before the log start offset.
-        let (start, flushed) = (self.manifest.start, self.known.recovery_point);
-        let holes = survey.holes.ranges().iter().filter(|hole| may_be_torn && hole.end.0 > start);
-        let torn = holes.map(|hole| hole.start.0).find(|first| start.max(*first) >= flushed);
+        let torn = inspection.find_torn(&survey, self.manifest.start)?;
         if let Some(torn) = torn {
             inspection.offsets.end = torn;
             survey = inspection.run_now()?;
@@ -280,8 +279,7 @@ impl<'a> Loader<'a> {
             self.epochs.truncate_from_end(base);
         }
         let mut read_to = self.end;
-        // An older file of epochs contradicts the last batches, but none before one that fits.
-        let (mut was_other, mut has_wrong_epoch) = (false, false);
+        let mut was_other = false;
         let scan =
             segment.recover(self.directory, self.config, recovery_point, |header, next| {
                 check_offsets(header, next, contiguous)?;
@@ -289,10 +287,11 @@ impl<'a> Loader<'a> {
                     check_epoch(header, self.epochs.latest())?;
                 } else if let Some(stored) = self.stored_epochs {
                     let is_other = contradicts(stored, self.manifest.epochs_from, header);
-                    if is_other && next < recovery_point {
-                        return Err("its leader epoch is not the stored one".to_owned());
+                    // An older file of epochs contradicts only the last, unflushed batches.
+                    if is_other && next < recovery_point || was_other && !is_other {
+                        return Err(Rejection::Damaged);
                     }
-                    has_wrong_epoch |= std::mem::replace(&mut was_other, is_other) && !is_other;
+                    was_other = is_other;
                 }
                 if let Some(batch) = header.batch() {
                     if let Some(stored) = self.stored_epochs {
@@ -305,6 +304,12 @@ impl<'a> Loader<'a> {
                 read_to = header.next_offset();
                 Ok(())
             })?;
+        let has_wrong_epoch = match (self.stored_epochs, next_base) {
+            (Some(stored), Some(next)) if was_other => {
+                begins_in_epochs(self.directory, next, stored, self.manifest.epochs_from)?
+            }
+            _ => false,
+        };
         let is_intact = |end| !has_wrong_epoch && self.lost_tail(end, next_base).is_none();
         let Some(scan) = scan.filter(|scan| scan.damage.is_some() || is_intact(scan.end)) else {
             self.epochs = before;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use kraftig_mutable::mutable;
 use kraftig_spec::partition::Epochs;
-use kraftig_spec::repair::{LostEnd, log_start};
+use kraftig_spec::repair::{LostEnd, gap_is_hole, log_start};
 use kraftig_spec::types::{Offset, TopicId};
 
 use crate::checkpoint::{self, CheckpointError, LEADER_EPOCH, PARTITION_METADATA};
@@ -51,12 +51,10 @@ pub struct Known {
 }
 
 impl Known {
-    /// Returns whether a `gap` at the end of a segment is a hole. The recovery point is the end of
-    /// a flushed batch, so only damage or compaction can leave it inside of a gap.
+    /// Returns whether a `gap` at the end of a segment is a hole.
     pub(crate) fn is_hole(&self, gap: &Range<i64>) -> bool {
         !self.clean
-            && (self.compacted_end..self.recovery_point).contains(&gap.start)
-            && self.recovery_point < gap.end
+            && gap_is_hole(&typed(gap), Offset(self.recovery_point), Offset(self.compacted_end))
     }
 }
 

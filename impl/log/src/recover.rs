@@ -19,20 +19,35 @@ pub(crate) struct Scan {
     pub(crate) damage: Option<String>,
 }
 
+/// The reason why a batch cannot be taken.
+pub(crate) enum Rejection {
+    /// A torn write explains this problem, unless the batch was flushed.
+    Invalid(String),
+    /// No crash explains it.
+    Damaged,
+}
+
+impl From<String> for Rejection {
+    fn from(problem: String) -> Self {
+        Self::Invalid(problem)
+    }
+}
+
 impl Segment {
     /// Reads the whole segment, checks each batch with its CRC, rebuilds the indexes, and truncates
     /// the segment at the first batch that is incomplete or damaged, or rejected by `found`.
     /// `found` receives the batch's header and the end offset of the previous batch. The segment
     /// is active afterwards, and its file is flushed.
     ///
-    /// No crash damages the batches below `flushed`. If they are damaged, this truncates nothing
-    /// and returns `None`, and the segment must be opened again.
+    /// No crash damages the batches below `flushed`. If they are damaged, or `found` reports
+    /// [damage](Rejection::Damaged), this truncates nothing and returns `None`, and the segment
+    /// must be opened again.
     pub(crate) fn recover(
         &mut self,
         directory: &Path,
         config: &LogConfig,
         flushed: i64,
-        mut found: impl FnMut(&StoredHeader, i64) -> Result<(), String>,
+        mut found: impl FnMut(&StoredHeader, i64) -> Result<(), Rejection>,
     ) -> Result<Option<Scan>, LogError> {
         let whole = self.slice(directory, 0)?;
         let size = self.size;
@@ -52,10 +67,11 @@ impl Segment {
         for batch in whole.into_iter().flat_map(StoredBatches::new) {
             let position = self.size;
             let checked = match batch {
-                Err(LogError::Damaged { problem, .. }) => Err(problem),
+                Err(LogError::Damaged { problem, .. }) => Err(problem.into()),
                 batch => {
                     let batch = batch?;
-                    let whole = batch.header.verify_crc(&batch.bytes).map_err(|e| e.to_string());
+                    let whole =
+                        batch.header.verify_crc(&batch.bytes).map_err(|e| e.to_string().into());
                     whole.and_then(|()| found(&batch.header, scan.end)).map(|()| batch.header)
                 }
             };
@@ -66,7 +82,8 @@ impl Segment {
                     self.note(&header, config.index_interval_bytes);
                     continue;
                 }
-                Err(problem) => problem,
+                Err(Rejection::Invalid(problem)) => problem,
+                Err(Rejection::Damaged) => return Ok(None),
             };
             // No batch crosses a recovery point. If one does, its own offset may be wrong, which
             // the checksum does not cover, and not the batches after it.

@@ -37,7 +37,7 @@ pub use containment::{Condition, Containment, Situation, Verdict};
 #[cfg(feature = "model")]
 pub(crate) use containment::{Outlook, Phase};
 pub use holes::Holes;
-pub use notice::{Doubts, LostEnd, Repeats, log_start};
+pub use notice::{Doubts, LostEnd, Repeats, gap_is_hole, log_start};
 pub use replica::committed_cut;
 pub use scan::Scan;
 pub use splice::{Offered, Remedy, Splice};

@@ -1,5 +1,7 @@
 //! Signs of damage that need no read of a segment.
 
+use std::ops::Range;
+
 use kraftig_mutable::mutable;
 use serde::{Deserialize, Serialize};
 
@@ -45,6 +47,13 @@ pub fn log_start(listed: Option<Offset>, checkpoint: Offset, first_segment: Offs
         Some(listed) => listed.max(checkpoint.min(first_segment)),
         None => checkpoint.max(first_segment),
     }
+}
+
+/// Returns whether a `gap` at the end of a segment is a hole after a crash. The recovery point is
+/// the end of a flushed batch, so only damage or compaction can leave it inside of a gap.
+/// Compaction has reached `compacted_end`.
+pub fn gap_is_hole(gap: &Range<Offset>, recovery_point: Offset, compacted_end: Offset) -> bool {
+    (compacted_end..recovery_point).contains(&gap.start) && recovery_point < gap.end
 }
 
 /// The number of responses with the same records after which a leader suspects them.

@@ -136,6 +136,14 @@ fn a_listed_start_rises_only_if_checkpoint_and_segments_agree() {
 }
 
 #[test]
+fn a_gap_around_the_recovery_point_is_a_hole_unless_compaction_explains_it() {
+    let is_hole =
+        |flushed, compacted| gap_is_hole(&range(4, 8), Offset(flushed), Offset(compacted));
+    assert_eq!([4, 5, 7, 8].map(|flushed| is_hole(flushed, 0)), [false, true, true, false]);
+    assert_eq!([4, 5].map(|compacted| is_hole(6, compacted)), [true, false]);
+}
+
+#[test]
 fn a_batch_fits_with_the_stored_epoch_or_the_same_content() {
     let batch = Offered { offsets: range(2, 4), leader_epoch: Epoch(1), has_same_content: false };
     assert!(batch.fits(&range(3, 4), Some(Epoch(1))));

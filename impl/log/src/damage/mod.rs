@@ -24,7 +24,7 @@ use crate::segment::log_path;
 
 pub(crate) use scanner::{Scanner, unless_lost};
 pub(crate) use state::{Run, Summary, digest_of, offsets_in};
-pub(crate) use survey::{Inspection, Survey, contradicts};
+pub(crate) use survey::{Inspection, Survey, begins_in_epochs, contradicts};
 pub use verification::{Findings, Verification, Verified};
 
 /// Converts offsets for [`Holes`].

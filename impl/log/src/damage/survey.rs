@@ -1,7 +1,7 @@
 //! Reads a segment to find its holes, and rebuilds what follows from its intact batches.
 
 use std::ops::{Range, RangeInclusive};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use kraftig_spec::partition::Epochs;
 use kraftig_spec::repair::{Holes, Scan};
@@ -12,7 +12,7 @@ use crate::compact::Pace;
 use crate::config::LogConfig;
 use crate::disk::DiskError;
 use crate::read::StoredBatch;
-use crate::segment::Segment;
+use crate::segment::{Segment, log_path};
 use crate::tail::Tail;
 
 /// Maximum size of a segment in bytes.
@@ -25,6 +25,18 @@ pub(crate) fn contradicts(epochs: &Epochs, from: Option<i64>, header: &StoredHea
             && from.is_none_or(|from| batch.base_offset >= from)
             && epochs.epoch_at(batch.base_offset).is_some_and(|it| it != batch.leader_epoch)
     })
+}
+
+/// Returns whether a segment begins at `base`, with a batch that `epochs` does not
+/// [contradict](contradicts). They are then no older than the batches before it.
+pub(crate) fn begins_in_epochs(
+    directory: &Path,
+    base: i64,
+    epochs: &Epochs,
+    from: Option<i64>,
+) -> Result<bool, DiskError> {
+    let mut scanner = Scanner::open(&log_path(directory, base), base..i64::MAX, MAX_BYTES)?;
+    Ok(scanner.next_valid()?.is_some_and(|first| !contradicts(epochs, from, &first.header)))
 }
 
 /// The file of a segment, and what it is expected to contain. It needs no log, and changes nothing.
@@ -42,6 +54,8 @@ pub(crate) struct Inspection {
     pub(crate) epochs: Epochs,
     /// See [`Manifest::epochs_from`](crate::manifest::Manifest::epochs_from).
     pub(crate) epochs_from: Option<i64>,
+    /// The recovery point, if a crash may have left the segment and `epochs` incomplete after it.
+    pub(crate) unflushed_from: Option<i64>,
     /// `index.interval.bytes`.
     pub(crate) index_interval: u32,
     /// Whether the batches are [old](crate::page_cache).
@@ -66,9 +80,11 @@ pub(crate) struct Survey {
 }
 
 /// A [`Scan`] for which a single batch that contradicts the stored epochs is damage. If several in
-/// a row do, the stored epochs are wrong.
+/// a row do, or an unflushed one after which none fits, the stored epochs are wrong.
 struct EpochScan {
     scan: Scan,
+    /// See [`Inspection::unflushed_from`].
+    unflushed_from: Option<i64>,
     /// The last batch, if it is the first one in a row that contradicts them.
     held: Option<Range<i64>>,
     is_in_row: bool,
@@ -90,15 +106,24 @@ impl EpochScan {
     }
 
     fn damage(&mut self) {
-        self.held = None;
+        self.end_row();
         self.scan.damage();
     }
 
     fn finish(mut self, has_other_digest: bool) -> Holes {
-        if self.held.is_some() {
-            self.damage();
-        }
+        self.end_row();
         self.scan.finish(has_other_digest)
+    }
+
+    /// Decides about the held batch if no batch follows it.
+    fn end_row(&mut self) {
+        match self.held.take() {
+            Some(held) if self.unflushed_from.is_some_and(|from| from <= held.start) => {
+                self.scan.batch(typed(&held));
+            }
+            Some(_) => self.scan.damage(),
+            None => {}
+        }
     }
 }
 
@@ -115,6 +140,7 @@ impl Inspection {
             holes: Holes::NONE,
             epochs: Epochs::default(),
             epochs_from: None,
+            unflushed_from: None,
             index_interval: config.index_interval_bytes,
             is_old: false,
         }
@@ -153,6 +179,25 @@ impl Inspection {
         Ok(if is_wrong { previous_end } else { end })
     }
 
+    /// Returns the start of the first hole of `survey` that a torn write explains. The log starts
+    /// at `log_start`.
+    ///
+    /// No crash changes only the leader epoch of a batch. Such a hole may just as well come from a
+    /// damaged file of epochs, so the batches after it must stay.
+    pub(crate) fn find_torn(
+        &self,
+        survey: &Survey,
+        log_start: i64,
+    ) -> Result<Option<i64>, DiskError> {
+        let Some(flushed) = self.unflushed_from.filter(|_| !survey.holes.is_empty()) else {
+            return Ok(None);
+        };
+        let holes = Self { epochs: Epochs::default(), ..self.clone() }.run_now()?.holes;
+        // No crash damages what is before the log start offset.
+        let holes = holes.ranges().iter().filter(|hole| hole.end.0 > log_start);
+        Ok(holes.map(|hole| hole.start.0).find(|first| log_start.max(*first) >= flushed))
+    }
+
     /// Like [`run`](Self::run), without a pause.
     pub(crate) fn run_now(&self) -> Result<Survey, DiskError> {
         self.run_to_end(&mut |_| {})
@@ -178,7 +223,9 @@ impl Inspection {
         let mut scanner = self.scanner()?;
         let mut survey = Survey::new(self.offsets.start, scanner.length);
         let mut scan = Scan::new(typed(&self.offsets), self.is_dense);
-        let mut with_epochs = EpochScan { scan: scan.clone(), held: None, is_in_row: false };
+        let unflushed_from = self.unflushed_from;
+        let mut with_epochs =
+            EpochScan { scan: scan.clone(), unflushed_from, held: None, is_in_row: false };
         let (mut read_to, mut is_regular) = (0, true);
         while let Some(batch) = scanner.next_valid()? {
             if !scanner.keep_pace(pace) {
@@ -203,6 +250,12 @@ impl Inspection {
             is_regular = false;
             scan.damage();
             with_epochs.damage();
+        }
+        if let (Some(_), Some(_), Some(directory)) =
+            (&with_epochs.held, unflushed_from, self.path.parent())
+            && begins_in_epochs(directory, self.offsets.end, &self.epochs, self.epochs_from)?
+        {
+            with_epochs.unflushed_from = None;
         }
         let known: Vec<_> = holes_within(&self.holes, self.offsets.clone()).collect();
         let mut holes = if self.digest == survey.segment.summary.digest() {

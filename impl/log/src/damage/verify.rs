@@ -146,6 +146,7 @@ impl Check<'_> {
             holes: self.manifest.holes.clone(),
             epochs: self.epochs.clone(),
             epochs_from: self.manifest.epochs_from,
+            unflushed_from: may_be_torn.then_some(recovery_point),
             is_old: true,
             ..Inspection::new(path, offsets, size, &LogConfig::default())
         };
@@ -165,11 +166,12 @@ impl Check<'_> {
             aborts.batch(batch);
         })?;
         let survey = survey.expect("only the pace ends an inspection");
-        for hole in holes_within(&survey.holes, inspection.offsets.clone()) {
-            if may_be_torn && hole.start >= recovery_point {
-                return Ok(hole.start);
-            }
+        let torn = inspection.find_torn(&survey, self.manifest.start)?;
+        for hole in holes_within(&survey.holes, base..torn.unwrap_or(inspection.offsets.end)) {
             self.manifest.add_hole(&hole);
+        }
+        if let Some(torn) = torn {
+            return Ok(torn);
         }
         let gap = next_base.map(|next| survey.end().max(self.manifest.start)..next);
         if let Some(lost) = gap.filter(|gap| self.known.is_hole(gap)) {

@@ -367,12 +367,37 @@ fn wrong_indexes_and_epochs_are_rebuilt() {
 }
 
 #[test]
-fn a_wrong_epoch_in_unflushed_batches_is_cut_like_a_torn_write() {
-    let (replica, log) = filled();
-    drop(log);
-    flip(&replica, 132, 15, 1);
-    let (log, _) = replica.open(Known { clean: false, recovery_point: 130, ..CLEAN });
-    assert_eq!((log.end_offset(), holes(&log), log.condition().lost_end), (132, Vec::new(), None));
+fn a_wrong_epoch_in_unflushed_batches_is_a_hole() {
+    // The second batch is the last one of its segment.
+    for offset in [132, 129] {
+        let (replica, log) = filled();
+        drop(log);
+        flip(&replica, offset, 15, 1);
+        let (mut log, _) = replica.open(Known { clean: false, recovery_point: 120, ..CLEAN });
+        assert_eq!((log.end_offset(), holes(&log)), (END, vec![(offset, offset + 1)]));
+        assert_eq!(log.epoch_boundaries(), [(1, START), (4, NEXT_EPOCH)]);
+        check_reads(&mut log);
+    }
+}
+
+#[test]
+fn wrong_stored_epochs_cut_no_unflushed_batch() {
+    let crashed = Known { clean: false, recovery_point: 130, ..CLEAN };
+    // The file has a wrong start of epoch 5, and lacks epoch 6. A write after it may be torn.
+    for torn_bytes in [0, 30] {
+        let (replica, mut log) = filled();
+        for (offset, epoch) in [(END, 5), (END + 1, 5), (END + 2, 6)] {
+            log.append(&batch(offset, 1, epoch, 6000), 0).unwrap();
+        }
+        drop(log);
+        let path = file(&replica, 130, "log");
+        let torn = &batch(END + 3, 1, 6, 6000)[..torn_bytes];
+        fs::write(&path, [&fs::read(&path).unwrap(), torn].concat()).unwrap();
+        fs::write(replica.file("leader-epoch-checkpoint"), "0\n3\n1 100\n4 114\n5 136\n").unwrap();
+        let (log, _) = replica.open(crashed);
+        assert_eq!((log.end_offset(), holes(&log)), (END + 3, vec![(END, END + 1)]));
+        assert_eq!(log.epoch_at(END + 2), Some(6));
+    }
 }
 
 #[test]
