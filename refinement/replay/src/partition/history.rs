@@ -32,6 +32,8 @@ pub(crate) struct History {
     aborted: Vec<AbortedTransaction>,
     /// The offset from which on `aborted` has all markers, despite damage.
     aborted_from: Offset,
+    /// The end of the batches that a donor with another compaction may have supplied.
+    spliced_to: Offset,
     pub(super) doubts: Doubts,
     /// The end of the log when the producers were loaded.
     loaded_at: Offset,
@@ -154,6 +156,7 @@ impl History {
         if self.is_rewritten {
             self.rewrite(end);
             self.aborted_from = self.aborted_from.max(end);
+            self.spliced_to = self.spliced_to.max(end);
         }
     }
 
@@ -249,6 +252,7 @@ impl History {
         let excuse =
             failed.or(damage.lacks_producers.then_some("the log has loaded across a hole"));
         let doubts_aborted = self.doubts.aborted || !damage.holes.is_empty();
+        let mut all_aborted = Vec::new();
         if let Some(excuse) = excuse {
             for rule in
                 [Rule::ProducersEqualRebuild, Rule::AbortedEqualRebuild, Rule::EpochsEqualRebuild]
@@ -264,7 +268,9 @@ impl History {
             } else if !(loaded.aborted.is_empty() && self.aborted.is_empty()) {
                 Rule::AbortedEqualRebuild.excused("the damaged index may not be rebuilt yet");
             }
-            self.doubts.epochs = rebuilt.check_epochs(self.doubts.epochs)?;
+            let doubts_epochs = rebuilt.check_epochs(self.doubts.epochs)?;
+            all_aborted = rebuilt.aborted;
+            self.doubts.epochs = doubts_epochs;
         }
         self.state.get_or_insert_default().restart(producers);
         self.loaded_at = log.end;
@@ -275,11 +281,25 @@ impl History {
         } else {
             self.aborted.clone_from(&loaded.aborted);
             self.aborted_from = if doubts_aborted { log.end } else { Offset::ZERO };
+            self.add_spliced_aborted(all_aborted);
         }
         if damage.lacks_producers {
             self.aborted_from = EVERYWHERE;
         }
         Ok(())
+    }
+
+    /// Adds those of `all` aborted transactions that a repair may have brought back. The log has
+    /// removed them from its index by compaction, and lists them again once it has verified a
+    /// donor's marker.
+    fn add_spliced_aborted(&mut self, mut all: Vec<AbortedTransaction>) {
+        let (end, loaded) = (self.spliced_to.min(self.unchanged_from), &mut self.aborted);
+        all.retain(|it| {
+            it.last_offset < end.0
+                && loaded.binary_search_by_key(&it.last_offset, |one| one.last_offset).is_err()
+        });
+        loaded.append(&mut all);
+        loaded.sort_by_key(|it| it.last_offset);
     }
 
     /// Continues with the `loaded` aborted transactions of a tiered log. Those with a marker below
@@ -328,29 +348,74 @@ impl History {
 
 #[cfg(test)]
 mod tests {
-    use kraftig_spec::partition::trace::StoredBatch;
-    use kraftig_spec::producer::{Entry, Marker};
+    use kraftig_spec::partition::trace::{Loaded, StoredBatch};
+    use kraftig_spec::producer::{Batch, Entry, Marker};
+    use kraftig_spec::repair::trace::Damage;
     use kraftig_spec::types::{Epoch, Offset};
 
-    use super::History;
+    use super::{History, ReplicaLog};
+
+    const ABORT: Entry = Entry::Marker(Marker {
+        producer_id: 7,
+        epoch: 0,
+        aborts: true,
+        coordinator_epoch: 0,
+        timestamp: 0,
+    });
+
+    fn stored(offset: i64, entry: Entry) -> StoredBatch {
+        StoredBatch {
+            offset: Offset(offset),
+            end: Offset(offset + 1),
+            leader_epoch: Epoch(0),
+            crc: 0,
+            timestamp: 0,
+            records: 0,
+            entry: Some(entry),
+        }
+    }
+
+    #[test]
+    fn a_repair_can_bring_back_an_aborted_transaction_that_compaction_has_removed() {
+        let (mut history, mut log) = (History::default(), ReplicaLog::default());
+        let load_nothing = |history: &mut History, log: &ReplicaLog| {
+            let nothing = Loaded {
+                replica: 0,
+                producers: Vec::new(),
+                aborted: Vec::new(),
+                has_failed: false,
+            };
+            assert!(history.load(&nothing, log, &Damage::default()).is_ok());
+            history.aborted().iter().map(|it| (it.first_offset, it.last_offset)).collect::<Vec<_>>()
+        };
+        log.compacted = true;
+        history.resize(&log);
+        load_nothing(&mut history, &log);
+        let batch = Entry::Batch(Batch {
+            producer_id: 7,
+            epoch: 0,
+            first_sequence: 0,
+            offset_delta: 0,
+            timestamp: 0,
+            is_transactional: true,
+        });
+        for batch in [stored(0, batch), stored(1, ABORT)] {
+            assert!(history.append(&batch, false).is_ok());
+        }
+        log.end = Offset(2);
+        history.rewrite(log.end);
+        assert_eq!(load_nothing(&mut history, &log), []);
+
+        history.splice(log.end);
+        assert_eq!(load_nothing(&mut history, &log), [(0, 1)]);
+    }
 
     #[test]
     fn only_an_untraced_batch_may_be_any_marker() {
         let mut history = History::default();
         // The log has grown to 27, and the trace lacks the batch at 26.
         history.forget(Offset(27));
-        let marker =
-            Marker { producer_id: 7, epoch: 0, aborts: true, coordinator_epoch: 0, timestamp: 0 };
-        let batch = StoredBatch {
-            offset: Offset(27),
-            end: Offset(28),
-            leader_epoch: Epoch(0),
-            crc: 0,
-            timestamp: 0,
-            records: 0,
-            entry: Some(Entry::Marker(marker)),
-        };
-        assert!(history.append(&batch, true).is_ok());
+        assert!(history.append(&stored(27, ABORT), true).is_ok());
 
         assert!(history.may_have_marker(Offset(26), 7, true));
         assert!(history.may_have_marker(Offset(27), 7, false));

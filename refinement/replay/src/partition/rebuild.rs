@@ -22,7 +22,7 @@ pub(super) struct Rebuilt<'a> {
     history: &'a History,
     log: &'a ReplicaLog,
     state: State,
-    aborted: Vec<AbortedTransaction>,
+    pub(super) aborted: Vec<AbortedTransaction>,
     expired_before: Option<i64>,
     /// The disk has all batches from this offset on, exactly as they were traced.
     intact_from: Offset,
