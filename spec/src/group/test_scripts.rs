@@ -367,8 +367,11 @@ fn as_text(effect: &Effect) -> String {
     match effect {
         Effect::Append(Record::Classic(Some(record))) => {
             let mut line = format!("write {}", record.generation);
-            if let (Some(protocol), Some(leader)) = (&record.protocol, &record.leader) {
-                write!(line, " {protocol}, {leader} leads").unwrap();
+            if let Some(protocol) = &record.protocol {
+                write!(line, " {protocol}").unwrap();
+                if let Some(leader) = &record.leader {
+                    write!(line, ", {leader} leads").unwrap();
+                }
             }
             for member in &record.members {
                 write!(line, ", {} reads {}", member.id, text(&member.assignment)).unwrap();

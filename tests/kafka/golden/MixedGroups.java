@@ -361,7 +361,7 @@ public class MixedGroups extends GroupHarness {
         if (before.equals("consumers") && state.equals("PreparingRebalance")) {
             // Any member leads a group that comes from the consumer protocol. Kraftig's record names none.
             String leader = members.iterator().next();
-            effects.replaceAll(line -> line.startsWith("write") ? line.replaceFirst(" [a-z]+, [a-z] leads", "") : line);
+            effects.replaceAll(line -> line.startsWith("write") ? line.replaceFirst(", [a-z] leads", "") : line);
             try {
                 var manager = GroupCoordinatorShard.class.getDeclaredField("groupMetadataManager");
                 manager.setAccessible(true);

@@ -111,7 +111,7 @@ const RULES: &[&str] = &[
        no revocation a; 8 reads t23
      > 9 live m -1
        no revocation a; no revocation m; a reads nothing; m reads nothing; no target of a; no target of m; no
-       targets; no a; no m; no consumer group; write 2, a reads t23; no sync; join in 60000; 9 m is in -1
+       targets; no a; no m; no consumer group; write 2 range, a reads t23; no sync; join in 60000; 9 m is in -1
      > 10 heartbeat a 2
        10 RebalanceInProgress
      > 11 join a
@@ -132,7 +132,7 @@ const RULES: &[&str] = &[
        no revocation a; 3 reads nothing
      > 4 live m -1
        no revocation a; no revocation m; a reads nothing; m reads nothing; no target of a; no target of m; no
-       targets; no a; no m; no consumer group; write 2, a reads t23; no sync; join in 60000; 4 m is in -1
+       targets; no a; no m; no consumer group; write 2 range, a reads t23; no sync; join in 60000; 4 m is in -1
      > replay
        no sync; join in 60000
      > 5 heartbeat a 2
@@ -156,7 +156,7 @@ const RULES: &[&str] = &[
      > 4 join old new=b static=i
        m reads nothing; no target of m; no m; b speaks consumer; b is to read t01; b in 0 reads t0123; b speaks
        classic; no revocation a; no revocation b; a reads nothing; b reads nothing; no target of a; no target of
-       b; no targets; no a; no b; no consumer group; write 2, a reads t23, b reads t01; no sync; join in 60000
+       b; no targets; no a; no b; no consumer group; write 2 range, a reads t23, b reads t01; no sync; join in 60000
      > 5 live n 0 topics=t owned= static=i
        no join; no sync; 4 RebalanceInProgress b; no classic group; a speaks classic; b speaks classic; epoch 2; a
        is to read t23; b is to read t01; targets of 2; a in 2 reads t23; b in 2 reads t01; b reads nothing; no
@@ -204,7 +204,7 @@ const RULES: &[&str] = &[
      > 2 join old new=a static=i
        m reads nothing; no target of m; no m; a speaks consumer; a is to read t0123; a in 0 reads t0123; a
        speaks classic; no revocation a; a reads nothing; no target of a; no targets; no a; no consumer group;
-       write 1, a reads t0123; no sync; join in 60000; no join; 2 a is in 2 range, a leads, a=t; sync in 60000
+       write 1 range, a reads t0123; no sync; join in 60000; no join; 2 a is in 2 range, a leads, a=t; sync in 60000
      > 3 sync a 2 a=t0123
        no sync; write 2 range, a leads, a reads t0123; 3 reads t0123",
     "A new member with the same group.instance.id fences the previous one, also in a group with both protocols
