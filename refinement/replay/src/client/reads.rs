@@ -346,7 +346,10 @@ fn check_aborted(
     };
     let last = listed.iter().map(|(_, first)| first.saturating_add(1)).max();
     let required = up_to(end.0, history.unchanged_from());
-    let allowed = up_to(last.unwrap_or_default().max(end.0), Offset::ZERO);
+    let mut allowed = up_to(last.unwrap_or_default().max(end.0), Offset::ZERO);
+    let revived = running.revived(from).iter();
+    allowed
+        .extend(revived.map(|it| (it.producer_id, history.compared_first(it.first_offset, from))));
     let listed: HashSet<_> =
         listed.iter().map(|(id, first)| (*id, history.compared_first(*first, from))).collect();
     let is_complete =

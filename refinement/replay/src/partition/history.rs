@@ -34,6 +34,8 @@ pub(crate) struct History {
     aborted_from: Offset,
     /// The end of the batches that a donor with another compaction may have supplied.
     spliced_to: Offset,
+    /// The aborted transactions before that offset, according to the batches.
+    spliced_aborted: Vec<AbortedTransaction>,
     pub(super) doubts: Doubts,
     /// The end of the log when the producers were loaded.
     loaded_at: Offset,
@@ -99,6 +101,14 @@ impl History {
     /// Returns the aborted transactions in the order of their markers.
     pub(crate) fn aborted(&self) -> &[AbortedTransaction] {
         &self.aborted
+    }
+
+    /// Returns the aborted transactions with a marker at `from` or after that a repair may have
+    /// brought back. Compaction removes one without batches from the index, but the log lists it
+    /// again once it has verified the marker of a donor that was not compacted so far.
+    pub(super) fn revived(&self, from: Offset) -> &[AbortedTransaction] {
+        let all = &self.spliced_aborted;
+        &all[all.partition_point(|it| it.last_offset < from.0)..]
     }
 
     /// Whether the log has loaded damaged leader epochs, and has not been seen to rebuild them.
@@ -252,7 +262,7 @@ impl History {
         let excuse =
             failed.or(damage.lacks_producers.then_some("the log has loaded across a hole"));
         let doubts_aborted = self.doubts.aborted || !damage.holes.is_empty();
-        let mut all_aborted = Vec::new();
+        self.spliced_aborted.clear();
         if let Some(excuse) = excuse {
             for rule in
                 [Rule::ProducersEqualRebuild, Rule::AbortedEqualRebuild, Rule::EpochsEqualRebuild]
@@ -269,7 +279,8 @@ impl History {
                 Rule::AbortedEqualRebuild.excused("the damaged index may not be rebuilt yet");
             }
             let doubts_epochs = rebuilt.check_epochs(self.doubts.epochs)?;
-            all_aborted = rebuilt.aborted;
+            self.spliced_aborted = rebuilt.aborted;
+            self.spliced_aborted.retain(|it| it.last_offset < self.spliced_to.0);
             self.doubts.epochs = doubts_epochs;
         }
         self.state.get_or_insert_default().restart(producers);
@@ -281,25 +292,11 @@ impl History {
         } else {
             self.aborted.clone_from(&loaded.aborted);
             self.aborted_from = if doubts_aborted { log.end } else { Offset::ZERO };
-            self.add_spliced_aborted(all_aborted);
         }
         if damage.lacks_producers {
             self.aborted_from = EVERYWHERE;
         }
         Ok(())
-    }
-
-    /// Adds those of `all` aborted transactions that a repair may have brought back. The log has
-    /// removed them from its index by compaction, and lists them again once it has verified a
-    /// donor's marker.
-    fn add_spliced_aborted(&mut self, mut all: Vec<AbortedTransaction>) {
-        let (end, loaded) = (self.spliced_to.min(self.unchanged_from), &mut self.aborted);
-        all.retain(|it| {
-            it.last_offset < end.0
-                && loaded.binary_search_by_key(&it.last_offset, |one| one.last_offset).is_err()
-        });
-        loaded.append(&mut all);
-        loaded.sort_by_key(|it| it.last_offset);
     }
 
     /// Continues with the `loaded` aborted transactions of a tiered log. Those with a marker below
@@ -386,7 +383,7 @@ mod tests {
                 has_failed: false,
             };
             assert!(history.load(&nothing, log, &Damage::default()).is_ok());
-            history.aborted().iter().map(|it| (it.first_offset, it.last_offset)).collect::<Vec<_>>()
+            assert_eq!(history.aborted(), []);
         };
         log.compacted = true;
         history.resize(&log);
@@ -404,10 +401,12 @@ mod tests {
         }
         log.end = Offset(2);
         history.rewrite(log.end);
-        assert_eq!(load_nothing(&mut history, &log), []);
+        load_nothing(&mut history, &log);
+        assert_eq!(history.revived(Offset::ZERO), []);
 
         history.splice(log.end);
-        assert_eq!(load_nothing(&mut history, &log), [(0, 1)]);
+        load_nothing(&mut history, &log);
+        assert_eq!([0, 1, 2].map(|from| history.revived(Offset(from)).len()), [1, 1, 0]);
     }
 
     #[test]

@@ -7,6 +7,7 @@ use kraftig_spec::partition::trace::{Loaded, LogSummary, Opened, Step, StoredBat
 use kraftig_spec::partition::{
     Effect, Event, Fetched, Replica, Request, Role, requests, safe_end, step,
 };
+use kraftig_spec::producer::AbortedTransaction;
 use kraftig_spec::repair::trace::Line as RepairLine;
 use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset};
 
@@ -225,6 +226,12 @@ impl Running {
             return Err(Rule::EpochsEqualRebuild.broken(why));
         }
         self.batches.load(loaded, log, &self.repair.damage)
+    }
+
+    /// Returns the aborted transactions that a read at `from` may list [after a
+    /// repair](History::revived). Without its marker, one would hide its producer's later records.
+    pub(crate) fn revived(&self, from: Offset) -> &[AbortedTransaction] {
+        self.batches.revived(from.max(self.purged.end))
     }
 
     pub(super) fn update_last_stable_offset(&mut self) {

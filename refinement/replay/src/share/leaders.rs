@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use kraftig_spec::partition::trace::StoredBatch;
-use kraftig_spec::producer::{Entry, aborted_in};
+use kraftig_spec::producer::{AbortedTransaction, Entry, aborted_in};
 use kraftig_spec::share::partition::{Batch, Config, Effect, Event, Fetch, State, step};
 use kraftig_spec::share::state::{Key, Request, Response};
 use kraftig_spec::share::{MemberId, session};
@@ -224,11 +224,13 @@ fn check_aborted(fetch: &Fetch, running: &Running) -> Result<(), Deviation> {
     let first = |first: i64| history.compared_first(first, fetch.from);
     let listed = fetch.aborted.iter().map(|it| (it.producer, first(it.first.0), it.last.0));
     let listed: Vec<_> = listed.collect();
+    let compared =
+        |it: &AbortedTransaction| (it.producer_id, first(it.first_offset), it.last_offset);
     let up_to = |end: i64| -> Vec<_> {
-        let aborted = aborted_in(history.aborted(), &(fetch.from.0..end));
-        aborted.iter().map(|it| (it.producer_id, first(it.first_offset), it.last_offset)).collect()
+        aborted_in(history.aborted(), &(fetch.from.0..end)).iter().map(compared).collect()
     };
-    let (required, allowed) = (up_to(fetch.until.min(fetch.last_stable).0), up_to(i64::MAX));
+    let (required, mut allowed) = (up_to(fetch.until.min(fetch.last_stable).0), up_to(i64::MAX));
+    allowed.extend(running.revived(fetch.from).iter().map(compared));
     let is_complete = required.iter().all(|it| listed.contains(it));
     let holds = (is_complete || is_remote && history.has_nothing_to_skip(fetch.from, fetch.until))
         && listed.iter().all(|it| allowed.contains(it));
