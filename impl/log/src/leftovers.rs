@@ -2,7 +2,9 @@
 //! (`.deleted`) and compacted segments. Kafka's cleaner writes compacted segments as `.cleaned` and
 //! renames them to `.swap` once they are flushed, the newest first. Then it removes the segments
 //! that they replace, the oldest first, and removes the suffix. A `.swap` at or after a `.cleaned`
-//! has therefore not replaced anything yet. Any other `.swap` is completed.
+//! has therefore not replaced anything yet. Any other `.swap` is completed. It replaces the
+//! segments up to its last batch. Later ones of its group may stay, which only leaves records to
+//! the next compaction.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -95,11 +97,8 @@ fn finish(directory: &Path, swapped: Vec<SegmentFile>) -> Result<(), LogError> {
     let (logs, indexes): (Vec<_>, Vec<_>) = swapped.into_iter().partition(SegmentFile::is_log);
     let mut replaced: Option<(i64, i64)> = None;
     for log in &logs {
-        match end_of(&log.path)? {
-            Some(end) => {
-                let (first, last) = replaced.unwrap_or((log.base, end));
-                replaced = Some((first.min(log.base), last.max(end)));
-            }
+        let end = match end_of(&log.path)? {
+            Some(end) => end,
             // The old segments still exist, because the oldest one is removed first. An empty or
             // damaged new segment can be removed without losing records.
             None if disk::exists(&logs[0].place())? => {
@@ -108,9 +107,12 @@ fn finish(directory: &Path, swapped: Vec<SegmentFile>) -> Result<(), LogError> {
                 disk::sync_dir(directory)?;
                 return Ok(remove_all(&logs)?);
             }
-            None if disk::len(&log.path)? == 0 => {}
+            // The index of aborted transactions of the first old segment may still exist.
+            None if disk::len(&log.path)? == 0 => log.base.saturating_add(1),
             None => return Err(LogError::UnfinishedSwap(log.path.clone())),
-        }
+        };
+        let (first, last) = replaced.unwrap_or((log.base, end));
+        replaced = Some((first.min(log.base), last.max(end)));
     }
     // Each step is flushed before the next one, so that an old segment cannot reappear beside a new
     // one.

@@ -99,7 +99,7 @@ pub use compact::{
     Compacted, Compaction, CompactionConfig, CompactionError, Dirty, Pace, Replacement, Resources,
 };
 pub use config::LogConfig;
-pub use damage::{Findings, Verification, Verified, verify};
+pub use damage::{Confirmed, Excerpt, Findings, Verification, Verified, verify};
 pub use epochs::end_of_epoch;
 pub use error::LogError;
 pub use flush::FlushHandle;

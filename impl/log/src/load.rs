@@ -178,6 +178,12 @@ impl<'a> Loader<'a> {
             next_base.unwrap_or(found)
         };
         segment.distrust(end, entry.as_ref());
+        // An excerpt is compared with the stored epochs and with the end of its segment. Neither
+        // may come from the same batches.
+        let has_stored_end = next_base.is_some() || self.expected_end(segment.base) == Some(end);
+        if loaded.is_some() && has_stored_end && segment.size > 0 {
+            segment.confirmed = Some(0..0);
+        }
         // The end and the last epoch are used before the segment is verified.
         let is_doubtful = self.expected_end(segment.base).is_some_and(|it| it != end)
             || last.is_some_and(|last| contradicts(&self.epochs, self.manifest.epochs_from, &last));

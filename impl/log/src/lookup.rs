@@ -26,8 +26,17 @@ pub struct Fetched {
     pub available: usize,
     /// Whether a later segment has records and all of this segment may be read.
     pub continues: bool,
+    /// Whether the segment has a batch without records. That is known for verified batches only.
+    pub may_have_empty_batch: bool,
     /// The segment's base offset, and the position after the returned batches.
     end: Option<(i64, u32)>,
+}
+
+impl Fetched {
+    /// Returns the base offset of the segment with the batches.
+    pub(crate) fn segment(&self) -> Option<i64> {
+        self.end.map(|(base, _)| base)
+    }
 }
 
 /// The parameters of a fetch from one segment.
@@ -93,6 +102,7 @@ impl Segment {
             slice: (len >= first.len()).then(|| whole.part(first.start.into(), len)),
             available,
             continues: query.continues,
+            may_have_empty_batch: false,
             end: Some((self.base, first.start + len as u32)),
         }))
     }
@@ -262,7 +272,7 @@ impl Log {
             // Compaction may have removed the last records of a segment. Then the offset is in the
             // next one.
             if let Some(found) = self.segments[index].fetch(&self.directory, &query)? {
-                return Ok(self.mark_if_old(index, found));
+                return Ok(self.describe(index, found));
             }
         }
         Ok(Fetched::default())
@@ -293,7 +303,7 @@ impl Log {
                 Some(FetchSearch { segment, segment_query, found: Some(found), .. })
                     if segment.indexes.is_none() && segment_query == query =>
                 {
-                    return Ok(Some(self.mark_if_old(index, found)));
+                    return Ok(Some(self.describe(index, found)));
                 }
                 Some(_) => {}
             }
@@ -312,8 +322,10 @@ impl Log {
         Some(FetchSearch { directory: self.directory.clone(), segment, segment_query, found: None })
     }
 
-    /// Marks the batches from the segment at `index` if they are [old](crate::page_cache).
-    fn mark_if_old(&self, index: usize, mut fetched: Fetched) -> Fetched {
+    /// Adds what the log knows about batches from the segment at `index`: whether they are
+    /// [old](crate::page_cache), and whether one may be empty.
+    fn describe(&self, index: usize, mut fetched: Fetched) -> Fetched {
+        fetched.may_have_empty_batch = self.segments[index].summary.has_empty_batch;
         if let (Some(slice), Some((_, end))) = (&mut fetched.slice, fetched.end) {
             slice.caching = Caching::new(self.is_old(index, end));
         }
@@ -349,19 +361,20 @@ impl Log {
         offset: i64,
         fetched: &Fetched,
     ) -> Result<Vec<AbortedTransaction>, LogError> {
-        let Some((base, position)) = fetched.end else {
+        let base = fetched.segment().map(|base| self.segments[self.segment_at(base)].base);
+        let Some(base) = base.filter(|base| self.transactions.has_aborted(*base)) else {
             return Ok(Vec::new());
         };
+        let offsets = offset..self.listed_end(fetched)?;
+        self.transactions.aborted(&self.directory, self.holes(), base, &offsets)
+    }
+
+    /// Returns the offset up to which the aborted transactions of `fetched` are searched.
+    pub(crate) fn listed_end(&self, fetched: &Fetched) -> Result<i64, LogError> {
+        let (base, position) = fetched.end.unwrap_or_default();
         let index = self.segment_at(base);
-        let segment = &self.segments[index];
-        if !self.transactions.has_aborted(segment.base) {
-            return Ok(Vec::new());
-        }
-        let end = match segment.indexed_from(&self.directory, position)? {
-            Some(end) => end,
-            None => self.segments.get(index + 1).map_or(self.end, |next| next.base),
-        };
-        self.transactions.aborted(&self.directory, self.holes(), segment.base, &(offset..end))
+        let indexed = self.segments[index].indexed_from(&self.directory, position)?;
+        Ok(indexed.unwrap_or_else(|| self.segment_offsets(index).end))
     }
 
     /// Returns the aborted transactions of all segments, in the order of their markers.

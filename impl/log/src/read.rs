@@ -195,6 +195,11 @@ impl ReadSlice {
         }
     }
 
+    /// Returns the position of the slice in the file.
+    pub(crate) fn position(&self) -> u64 {
+        self.position
+    }
+
     /// Returns the position in the file after the slice.
     pub(crate) fn end(&self) -> u64 {
         self.position + self.len as u64
@@ -287,10 +292,18 @@ impl StoredBatches {
         Ok(())
     }
 
+    fn header(&mut self) -> Result<StoredHeader, LogError> {
+        self.fill((HEADER_SIZE as u64).min(self.slice.end() - self.next))?;
+        self.slice.parse(&self.chunk, self.next)
+    }
+
+    /// Returns the position and the header of the next batch, if there is one.
+    pub(crate) fn peek(&mut self) -> Result<Option<(u64, StoredHeader)>, LogError> {
+        (self.next < self.slice.end()).then(|| Ok((self.next, self.header()?))).transpose()
+    }
+
     fn read(&mut self) -> Result<StoredBatch, LogError> {
-        let position = self.next;
-        self.fill((HEADER_SIZE as u64).min(self.slice.end() - position))?;
-        let header = self.slice.parse(&self.chunk, position)?;
+        let (position, header) = (self.next, self.header()?);
         self.fill(header.size() as u64)?;
         let bytes = self.chunk.split_to(header.size());
         self.next += header.size() as u64;

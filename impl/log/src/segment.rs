@@ -1,5 +1,6 @@
 //! A segment of a log: a `.log` file of record batches and its indexes.
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, Weak};
 
@@ -33,6 +34,9 @@ pub(crate) struct Segment {
     pub(crate) summary: Summary,
     /// The batches before this offset have to be verified. The base offset if there are none.
     pub(crate) unverified_end: i64,
+    /// The bytes that [excerpts](crate::Excerpt) have confirmed. `None` if it is verified, or if a
+    /// read has to wait for that.
+    pub(crate) confirmed: Option<Range<u32>>,
     /// Whether `largest` was compared with the headers of the batches, for retention.
     pub(crate) is_largest_confirmed: bool,
     /// Its intact batches, if it is damaged. Its other bytes must not be read.
@@ -88,6 +92,7 @@ impl Segment {
             largest: None,
             summary: Summary::new(base),
             unverified_end: base,
+            confirmed: None,
             is_largest_confirmed: false,
             runs: None,
             indexes_unflushed: false,
@@ -529,6 +534,7 @@ impl Segment {
     pub(crate) fn cut(&mut self, directory: &Path, position: u32) -> Result<(), DiskError> {
         let file = self.file(directory)?;
         self.read_file = Arc::default();
+        self.confirmed = None;
         file.set_len(position.into())?;
         file.sync()?;
         self.size = position;
@@ -555,6 +561,7 @@ impl Segment {
         self.largest = None;
         self.summary = Summary::new(self.base);
         self.unverified_end = self.base;
+        self.confirmed = None;
         self.runs = None;
         self.since_entry = 0;
         self.first_timestamp = None;

@@ -132,7 +132,7 @@ impl Pass {
     }
 
     /// Decides about the next batch. `is_needed` is whether its header has to stay for the state of
-    /// its producer, or for the end of its segment.
+    /// its producer, or for the end of the compaction.
     pub fn batch(&mut self, batch: &Batch, is_needed: bool) -> BatchFate {
         // A replica that copies this log learns from the batches where each epoch begins. Without
         // that, it would take the diverged records of a former leader for those of an older epoch.

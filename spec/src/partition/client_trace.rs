@@ -144,6 +144,18 @@ pub enum Line {
         /// The request.
         request: FetchRequest,
     },
+    /// The response to the Fetch of a consumer has an empty batch. This precedes its line
+    /// [`Fetched`](Self::Fetched).
+    EmptyBatchSent {
+        /// The number of the request.
+        number: u64,
+        /// The partition with the batch.
+        partition: Partition,
+        /// Whether it is the only batch of the partition.
+        is_alone: bool,
+        /// Whether it is a control batch.
+        is_control: bool,
+    },
 }
 
 /// A topic and the index of one of its partitions.

@@ -11,10 +11,11 @@
 //!
 //! Clients do not change the replica. [`Replica::admit`], [`Replica::delay`] and [`PendingWrites`]
 //! decide when their writes are acknowledged. [`Replica::serves`] and [`Isolation::visible_end`]
-//! decide what they may read.
+//! decide what they may read, and [`consumer`] what a response to a consumer has.
 
 mod alter;
 pub mod client_trace;
+pub mod consumer;
 mod epochs;
 mod event;
 mod follower;

@@ -266,11 +266,22 @@ pub struct StoredBatch {
     pub crc: u32,
     /// The largest timestamp, in ms.
     pub timestamp: i64,
-    /// On the leader, a hash of the keys and values. It is 0 if they are very large.
+    /// On the leader, a hash of the keys and values. It is 0 if they are very large. On any
+    /// replica it is [`NO_RECORDS`](Self::NO_RECORDS) if the batch is empty.
     pub records: u32,
     /// The producer with its sequence number, or the marker.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub entry: Option<Entry>,
+}
+
+impl StoredBatch {
+    /// The value of [`records`](Self::records) if a compaction has removed all of them.
+    pub const NO_RECORDS: u32 = u32::MAX;
+
+    /// Whether a compaction has removed all of its records.
+    pub fn is_empty(&self) -> bool {
+        self.records == Self::NO_RECORDS
+    }
 }
 
 /// A segment of a log.

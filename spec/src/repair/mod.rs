@@ -20,6 +20,7 @@
 //! [`Replica`](crate::partition::Replica), and run in its [`step`](crate::partition::step).
 
 mod containment;
+mod excerpt;
 mod holes;
 #[cfg(feature = "mutants")]
 pub mod mutant;
@@ -36,6 +37,7 @@ mod tests;
 pub use containment::{Condition, Containment, Situation, Verdict};
 #[cfg(feature = "model")]
 pub(crate) use containment::{Outlook, Phase};
+pub use excerpt::{AbortCheck, is_in_place};
 pub use holes::Holes;
 pub use notice::{Doubts, LostEnd, Repeats, gap_is_hole, log_start};
 pub use replica::committed_cut;

@@ -107,18 +107,15 @@ impl Filter {
     }
 
     /// Filters the next batch. Also returns the aborted transaction that its marker ended, if some
-    /// of that transaction's batches were retained until now. With `ends_segment`, the batch is
-    /// retained even if none of its records are.
+    /// of that transaction's batches were retained until now.
     pub(super) fn batch(
         &mut self,
         stored: &StoredBatch,
-        ends_segment: bool,
     ) -> Result<(Outcome, Option<AbortedTransaction>), BatchError> {
         // A rewritten batch gets a valid checksum, which would hide existing damage.
         stored.header.verify_crc(&stored.bytes)?;
         let described = describe(stored);
-        let is_needed = ends_segment
-            || described.end.0 == self.end
+        let is_needed = described.end.0 == self.end
             || stored.header.batch().is_some_and(|header| self.is_last_of_producer(header));
         let fate = self.pass.batch(&described, is_needed);
         let StoredHeader::Batch(header) = &stored.header else {
@@ -133,8 +130,16 @@ impl Filter {
             Some(left) => left,
             None if is_needed => emptied(header, header.max_timestamp),
             // The first batch of an epoch stays for ever. With a timestamp in the future, it would
-            // exempt its segment from `retention.ms`.
-            None if fate.keeps_header => emptied(header, header.max_timestamp.min(self.now)),
+            // exempt its segment from `retention.ms`. As a control batch without a record, it would
+            // break consumers once Kafka serves the log.
+            None if fate.keeps_header => {
+                let max_timestamp = header.max_timestamp.min(self.now);
+                if header.is_control() {
+                    BatchHeader { max_timestamp, ..*header }.placeholder().into()
+                } else {
+                    emptied(header, max_timestamp)
+                }
+            }
             None => Outcome::Gone,
         };
         Ok((outcome, fate.aborted))

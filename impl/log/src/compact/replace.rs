@@ -78,6 +78,11 @@ impl Replacement {
         // From here on, recovery completes the replacement.
         steps.push_back(flush());
         for old in &new.sources {
+            // A recovery removes the old segments only up to the last batch of the new one. Later
+            // ones must go in their order, or a record could outlive its tombstone.
+            if old.base > base && old.base >= new.segment.summary.end {
+                steps.push_back(flush());
+            }
             steps.extend(files(directory, old.base).map(Step::Remove));
         }
         let snapshot = |base: &i64| Step::Remove(directory.join(producers::snapshot_name(*base)));

@@ -187,10 +187,7 @@ impl Compaction {
                 }
                 return Ok(None);
             };
-            let Some(last) = sources.iter().rposition(|source| source.size > 0) else {
-                continue;
-            };
-            let written = self.write(&sources, last, pace);
+            let written = self.write(&sources, pace);
             if written.is_err() {
                 // An incomplete segment would waste space on a full disk. If it cannot be removed,
                 // the next compaction overwrites it.
@@ -322,30 +319,23 @@ impl Compaction {
         group
     }
 
-    /// Writes the retained records of a group, whose last batch is in the segment at `last`. Also
-    /// returns the aborted transactions to retain. Returns `None` if the group is a single,
-    /// unchanged segment.
+    /// Writes the retained records of a group. Also returns the aborted transactions to retain.
+    /// Returns `None` if the group is a single, unchanged segment.
     fn write(
         &mut self,
         group: &[Source],
-        last: usize,
         pace: Pace<'_>,
     ) -> Result<Option<(Segment, Vec<AbortedTransaction>)>, CompactionError> {
         let mut new = if group.len() > 1 { Some(self.begin(&group[0], 0, pace)?) } else { None };
         let mut aborted = Vec::new();
         let interval = self.config.index_interval_bytes;
-        for (index, source) in group.iter().enumerate() {
+        for source in group {
             let mut digest = 0_u32;
             for batch in self.batches(source, 0)?.into_iter().flatten() {
                 let batch = batch?;
                 digest = digest.wrapping_add(digest_of(&batch.header));
                 keep_pace(pace, batch.bytes.len())?;
-                // The last batch is retained even without records. Its offsets show where the new
-                // segment ends: the recovery of an interrupted replacement removes the old segments
-                // up to there.
-                let ends = batch.position + batch.bytes.len() as u64;
-                let is_last = index == last && ends == u64::from(source.size);
-                let passed = self.filter.batch(&batch, is_last);
+                let passed = self.filter.batch(&batch);
                 let (outcome, transaction) =
                     passed.map_err(|error| self.unreadable(source, &batch, &error))?;
                 aborted.extend(transaction);

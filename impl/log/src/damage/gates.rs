@@ -1,6 +1,7 @@
 //! Which segments have to be verified before a read. A log does not enforce that.
 //!
-//! The batches that this process has written or recovered count as verified.
+//! The batches that this process has written or recovered count as verified. Most reads of other
+//! batches can verify an [excerpt](Log::excerpt) instead of the segment.
 
 use crate::log::Log;
 
@@ -59,7 +60,7 @@ impl Log {
             let end = self.segment_offsets(index).end;
             let segment = &mut self.segments[index];
             if segment.size > 0 && !self.is_metadata {
-                segment.unverified_end = end;
+                (segment.unverified_end, segment.confirmed) = (end, None);
             }
         }
         let filled = self.segments[first..=last].iter().find(|segment| segment.size > 0);

@@ -5,6 +5,7 @@
 //! read only within its [`Run`]s, and gets no more batches.
 
 mod derived;
+mod excerpt;
 mod gates;
 mod scanner;
 mod state;
@@ -22,6 +23,7 @@ use crate::error::LogError;
 use crate::log::Log;
 use crate::segment::log_path;
 
+pub use excerpt::{Confirmed, Excerpt};
 pub(crate) use scanner::{Scanner, unless_lost};
 pub(crate) use state::{Run, Summary, digest_of, offsets_in};
 pub(crate) use survey::{Inspection, Survey, begins_in_epochs, contradicts};

@@ -20,7 +20,7 @@ const CHUNK: u64 = 256 << 10;
 const PAGE: u64 = 4096;
 /// A larger batch is only read if a header or the end of the file follows it. A wrong length would
 /// otherwise take as much memory as the segment.
-const MAX_PLAUSIBLE_BYTES: u64 = 64 << 20;
+pub(super) const MAX_PLAUSIBLE_BYTES: u64 = 64 << 20;
 
 /// Returns `None` if the error shows that the data is gone. Others, such as a lack of descriptors,
 /// say nothing about it.

@@ -43,6 +43,8 @@ pub(crate) struct Summary {
     /// Whether an offset is in no batch of magic 2.
     has_gaps: bool,
     pub(crate) has_transactions: bool,
+    /// Whether one of the verified batches has no records.
+    pub(crate) has_empty_batch: bool,
     /// The end of the last intact batch, or of the segment if it was not read.
     pub(crate) end: i64,
 }
@@ -50,7 +52,14 @@ pub(crate) struct Summary {
 impl Summary {
     /// Returns the summary of an empty segment.
     pub(crate) fn new(base: i64) -> Self {
-        Self { sum: 0, is_complete: true, has_gaps: false, has_transactions: false, end: base }
+        Self {
+            sum: 0,
+            is_complete: true,
+            has_gaps: false,
+            has_transactions: false,
+            has_empty_batch: false,
+            end: base,
+        }
     }
 
     /// Adds the batch at the end.
@@ -59,6 +68,7 @@ impl Summary {
         self.sum = self.sum.wrapping_add(digest_of(header));
         self.has_gaps |= batch.is_none_or(|batch| batch.base_offset != self.end);
         self.has_transactions |= batch.is_some_and(BatchHeader::is_transactional);
+        self.has_empty_batch |= batch.is_some_and(BatchHeader::is_empty);
         self.end = header.next_offset();
     }
 
@@ -75,6 +85,7 @@ impl Summary {
         }
         self.has_gaps |= found.has_gaps;
         self.has_transactions |= found.has_transactions;
+        self.has_empty_batch |= found.has_empty_batch;
         if self.end == before.end {
             self.end = found.end;
         }
@@ -111,6 +122,7 @@ impl Segment {
 
     /// Marks the batches, which end at `end`, as unverified. Only `entry` is known about them.
     pub(crate) fn distrust(&mut self, end: i64, entry: Option<&Entry>) {
+        self.confirmed = None;
         if self.size == 0 && entry.is_none() {
             self.summary = Summary::new(self.base);
             return;
@@ -143,6 +155,7 @@ impl Segment {
             new.summary = Summary {
                 has_gaps: !self.is_dense(end),
                 has_transactions: true,
+                has_empty_batch: new.summary.has_empty_batch,
                 end: new.summary.end,
                 ..self.summary
             };

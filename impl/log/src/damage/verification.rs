@@ -161,7 +161,8 @@ impl Log {
         if is_right {
             self.segments[index].summary.complete(&origin.summary, &survey.segment.summary);
         } else {
-            self.segments[index].unverified_end = end;
+            let segment = &mut self.segments[index];
+            (segment.unverified_end, segment.confirmed) = (end, None);
             if survey.is_intact {
                 findings.rebuilt.extend(self.segments[index].index_paths(&self.directory));
             } else if !survey.holes.is_empty() {
@@ -176,7 +177,7 @@ impl Log {
         }
         let segment = &mut self.segments[index];
         if segment.unverified_end <= end {
-            segment.unverified_end = base;
+            (segment.unverified_end, segment.confirmed) = (base, None);
         }
         Ok(findings)
     }

@@ -3,6 +3,7 @@
 mod common;
 mod compaction;
 mod damage;
+mod excerpts;
 mod files;
 mod full_disk;
 mod leftovers;

@@ -14,7 +14,7 @@ const CONTROL: i16 = 0x20;
 const ACTIVE_INDEX: &str = "00000000000000000000.txnindex";
 
 /// Appends some records of a transaction.
-fn write(log: &mut Log, producer: i64, count: usize) {
+pub(crate) fn write(log: &mut Log, producer: i64, count: usize) {
     let sequence = log.producer(producer).and_then(|known| known.batches.back().copied());
     let sequence = sequence.map_or(0, |last| last.last_sequence + 1);
     let batch =
@@ -23,7 +23,7 @@ fn write(log: &mut Log, producer: i64, count: usize) {
 }
 
 /// Appends the marker that ends a producer's transaction.
-fn end(log: &mut Log, producer: i64, commits: bool) {
+pub(crate) fn end(log: &mut Log, producer: i64, commits: bool) {
     let mut marker = BatchBuilder::new_control(log.end_offset(), 0, 5);
     marker.push(Some(&[0, 0, 0, u8::from(commits)]), Some(&[0, 0, 0, 0, 0, 9]));
     let marker = of_producer(&marker.build(), producer, -1, TRANSACTIONAL | CONTROL);

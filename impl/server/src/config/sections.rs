@@ -119,6 +119,8 @@ pub struct BrokerConfig {
     pub initial_registration_timeout_ms: i32,
     /// `fetch.max.bytes`: the maximum size of a Fetch response.
     pub fetch_max_bytes: i32,
+    /// `remote.fetch.max.wait.ms`.
+    pub remote_fetch_max_wait_ms: i32,
     /// `max.incremental.fetch.session.cache.slots`: the maximum number of fetch sessions.
     pub fetch_session_slots: i32,
     /// `max.request.partition.size.limit`: the maximum number of partitions in a
@@ -157,6 +159,7 @@ impl BrokerConfig {
             heartbeat_interval_ms: values.int("broker.heartbeat.interval.ms"),
             initial_registration_timeout_ms: values.int("initial.broker.registration.timeout.ms"),
             fetch_max_bytes: values.int("fetch.max.bytes"),
+            remote_fetch_max_wait_ms: values.int("remote.fetch.max.wait.ms"),
             fetch_session_slots: values.int("max.incremental.fetch.session.cache.slots"),
             request_partition_limit: values.int("max.request.partition.size.limit"),
             delete_topic_enable: values.boolean("delete.topic.enable"),

@@ -153,6 +153,24 @@ impl LogDirectory {
         partition.truncations() == Some(truncations) && files.set(CLEANER, self, [(name, offset)])
     }
 
+    /// Stores the recovery point of a partition before it is compacted up to `end`. A start after a
+    /// crash takes a gap around an older one for [damage](kraftig_spec::repair::gap_is_hole).
+    /// Returns `false` on failure.
+    pub(super) fn store_recovery_point(&self, partition: &Partition, end: i64) -> bool {
+        let mut files = lock(&self.checkpoints);
+        // It may have been deleted or moved before the files were locked.
+        let offsets = partition.offsets().filter(|_| partition.directory.id == self.id);
+        let Some(Offsets { flushed, .. }) = offsets else { return false };
+        let name = (partition.topic.clone(), partition.index);
+        let is_stored = |(topic, index, offset): &(Arc<str>, i32, i64)| {
+            (topic, *index) == (&name.0, name.1) && *offset >= end
+        };
+        let Some(there) = files.entries_to_change(self, &self.path.join(RECOVERY_POINT)) else {
+            return false;
+        };
+        there.iter().any(is_stored) || files.set(RECOVERY_POINT, self, [(name.clone(), flushed)])
+    }
+
     /// Writes those log start offsets of these partitions that are not stored yet. Returns `false`
     /// on failure.
     pub(super) async fn write_start_offsets(&self, partitions: &[&Arc<Partition>]) -> bool {

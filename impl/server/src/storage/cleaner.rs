@@ -361,9 +361,12 @@ impl ReplicaManager {
             let mut compaction = log.compaction(&dirty, &config.compaction, resources, now)?;
             compaction.limit_records(config.max_record_bytes);
             compaction.write_back_every(self.cluster.write_back_bytes);
-            Ok((log.size(), compaction))
+            Ok((log.size(), dirty.end, compaction))
         });
-        let (size, mut compaction) = begun.unwrap_or(Err(CompactionError::Ended))?;
+        let (size, end, mut compaction) = begun.unwrap_or(Err(CompactionError::Ended))?;
+        if !partition.directory.store_recovery_point(partition, end) {
+            return Err(CompactionError::Ended);
+        }
         compaction.limit_purges(partition.purge_limit());
         Ok((size, compaction))
     }

@@ -106,6 +106,8 @@ pub struct ReplicaManager {
     pub(crate) settings: Arc<Settings>,
     /// `fetch.max.bytes`.
     fetch_max_bytes: usize,
+    /// `remote.fetch.max.wait.ms`.
+    pending_wait_ms: u32,
     pub(crate) directories: Vec<Arc<LogDirectory>>,
     /// The same directories, shared with the partitions.
     candidates: Arc<Candidates>,
@@ -204,6 +206,7 @@ impl ReplicaManager {
             node_id: config.node_id,
             settings,
             fetch_max_bytes: usize::try_from(config.broker.fetch_max_bytes).unwrap_or_default(),
+            pending_wait_ms: config.broker.remote_fetch_max_wait_ms.unsigned_abs(),
             candidates: Arc::new(Candidates(taken.clone())),
             directories: taken,
             directory_gone,
@@ -308,6 +311,11 @@ impl ReplicaManager {
     /// `fetch.max.bytes`.
     pub(crate) fn fetch_max_bytes(&self) -> usize {
         self.fetch_max_bytes
+    }
+
+    /// Returns `remote.fetch.max.wait.ms`.
+    pub(crate) fn pending_wait_ms(&self) -> u32 {
+        self.pending_wait_ms
     }
 
     /// Returns when all log directories are offline. Then the node must stop.

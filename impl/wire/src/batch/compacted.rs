@@ -29,6 +29,19 @@ impl BatchHeader {
         bytes
     }
 
+    /// Returns a batch without records that retains only the offsets, the leader epoch and the
+    /// largest timestamp. It has no producer, and is no control batch.
+    pub fn placeholder(&self) -> BytesMut {
+        Self { attributes: 0, producer_id: -1, producer_epoch: -1, base_sequence: -1, ..*self }
+            .emptied()
+    }
+
+    /// Returns whether the batch is only a header. Both its count and its length must say so, as
+    /// one of them may be damaged.
+    pub fn is_empty(&self) -> bool {
+        self.record_count == 0 && self.size() == HEADER_SIZE
+    }
+
     /// Writes the header, with the length and checksum of `bytes`, to the start of `bytes`, which
     /// must be the complete batch.
     fn write(&self, bytes: &mut [u8]) -> Result<(), BatchError> {

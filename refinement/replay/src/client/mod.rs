@@ -3,6 +3,7 @@
 //! A response is traced some time after it was decided, without the lock of its partition. So it is
 //! correct if any state of the replica since the arrival of its request justifies it.
 
+mod consumers;
 mod fetches;
 mod isr;
 mod reads;
@@ -48,10 +49,18 @@ deviations! {
     /// A consumer receives no record at or beyond the high watermark, or with `read_committed` the
     /// last stable offset.
     ReadIsVisible,
-    /// A response has the batches of the log, from the requested offset on.
+    /// A response has the batches of the log, from the requested offset on. That to a consumer
+    /// lacks the empty ones.
     ReadIsFromLog,
+    /// A consumer that may read a batch gets records or an error, unless the response has records
+    /// of another partition.
+    FetchHasRecords,
+    /// A consumer gets an empty batch only if no visible one with records follows. It is then the
+    /// last visible batch, and no control batch.
+    ConsumerAdvances,
     /// With `read_committed`, a response lists all aborted transactions among its records, and none
     /// that has ended before them. A remote read without transactional batches need not list any.
+    /// While their index may be damaged, the list must make the consumer skip the right batches.
     AbortedAreListed,
     /// A follower receives what the core has decided for the position in its request.
     FollowerGetsDecision,
@@ -117,6 +126,10 @@ impl Clients {
             Line::RepairFetch { number, request } => reads.repair_fetch(context, *number, request),
             Line::Fetched { number, response } => {
                 self.reads += reads.fetched(context, *number, response)?;
+            }
+            Line::EmptyBatchSent { number, partition, is_alone, is_control } => {
+                consumers::check_empty_batch(*is_alone, *is_control)?;
+                reads.header_sent(*number, partition);
             }
             Line::ListOffsets { number } => reads.list_offsets(context, *number),
             Line::OffsetsListed { number, replica_id, isolation_level, offsets } => {

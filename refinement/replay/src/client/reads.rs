@@ -11,6 +11,7 @@ use kraftig_spec::producer::aborted_in;
 use kraftig_spec::types::{Epoch, NodeId, Offset};
 use kraftig_wire::ErrorCode;
 
+use super::consumers::{Company, check_header, check_nothing};
 use super::sessions::Sessions;
 use super::timeline::{Context, Moment, Offsets, Time, Timeline, any_passes};
 use super::{Rule, without_request};
@@ -36,6 +37,8 @@ pub(super) struct Reads {
     fetches: HashMap<u64, (Time, FetchRequest)>,
     /// The fetches of replicas that repair their logs.
     repairs: HashMap<u64, (Time, FetchRequest)>,
+    /// The fetches and partitions whose response has only an empty batch.
+    headers: HashSet<(u64, Partition)>,
     lists: HashMap<u64, Time>,
     sessions: Sessions,
 }
@@ -48,6 +51,9 @@ struct Query {
     follower: Option<(NodeId, i64)>,
     /// `None` if the session is unknown.
     position: Option<Position>,
+    /// Whether the response to a consumer has only an empty batch.
+    is_header: bool,
+    company: Company,
 }
 
 impl Reads {
@@ -62,6 +68,10 @@ impl Reads {
         request: &FetchRequest,
     ) {
         self.repairs.insert(number, (context.now(), request.clone()));
+    }
+
+    pub(super) fn header_sent(&mut self, number: u64, partition: &Partition) {
+        self.headers.insert((number, partition.clone()));
     }
 
     pub(super) fn list_offsets(&mut self, context: &Context<'_>, number: u64) {
@@ -83,6 +93,7 @@ impl Reads {
         let positions = self.sessions.take(&request);
         let FetchRequest { version, follower, isolation_level, .. } = request;
         let reader = Reader::of_fetch(follower.is_some(), isolation_level, version >= RACK_VERSION);
+        let company = Company::of(response.reads.iter().map(|(_, read)| read));
         let mut checked = 0;
         for (partition, read) in &response.reads {
             let is_out_of_range = *read == Read::Error(ErrorCode::OFFSET_OUT_OF_RANGE.0);
@@ -97,7 +108,9 @@ impl Reads {
                 let why = format!("the response has {partition:?}, which is not requested");
                 return Err(Rule::ReadIsFromLog.broken(why));
             }
-            let query = Query { since, version, reader, follower, position };
+            let is_header =
+                !self.headers.is_empty() && self.headers.remove(&(number, partition.clone()));
+            let query = Query { since, version, reader, follower, position, is_header, company };
             context.check(partition, Rule::ReaderIsServed, |timeline, running| {
                 query.check(timeline, running, read)
             })?;
@@ -225,14 +238,22 @@ impl Query {
         // Large responses are read from their files while they are sent, so a truncation may have
         // replaced the uncommitted records for a follower.
         let is_same_log = offsets.generation == history.generation();
-        let Some(batches) = served.batches else { return Ok(()) };
-        if !is_same_log && self.follower.is_some() {
+        let (isolation, is_consumer) = (self.reader.isolation, self.follower.is_none());
+        let visible = isolation.visible_end(ends(offsets, last_stable_offset));
+        let Some(batches) = served.batches else {
+            let from = requested.filter(|from| is_consumer && is_same_log && *from < visible);
+            return from.map_or(Ok(()), |from| check_nothing(history, from..visible, self.company));
+        };
+        if !is_same_log && (!is_consumer || self.is_header) {
             Rule::ReadIsFromLog.excused(TRUNCATED);
             return Ok(());
         }
-        let (isolation, from) = (self.reader.isolation, requested.unwrap_or(batches.offset));
-        let visible = isolation.visible_end(ends(offsets, last_stable_offset));
-        let is_intact = check_batches(moment, running, from..visible, batches)?;
+        let from = requested.unwrap_or(batches.offset);
+        if self.is_header {
+            check_read(&moment.holes, from, batches.end)?;
+            return check_header(history, from..visible, batches);
+        }
+        let is_intact = check_batches(moment, running, from..visible, batches, is_consumer)?;
         if !is_intact || !isolation.lists_aborted() {
             return Ok(());
         }
@@ -265,7 +286,7 @@ fn check_donation(
         context.check(partition, Rule::ReaderIsServed, |timeline, running| {
             let check = |moment: &Moment| {
                 let readable = position.offset..moment.offsets.end;
-                check_batches(moment, running, readable, batches).map(drop)
+                check_batches(moment, running, readable, batches, false).map(drop)
             };
             any_passes(timeline.since(since).iter().rev().map(check), || {
                 Rule::ReaderIsServed.broken("the replica has no log")
@@ -283,10 +304,12 @@ fn check_batches(
     running: &Running,
     readable: Range<Offset>,
     batches: Batches,
+    is_consumer: bool,
 ) -> Result<bool, Deviation> {
     let (history, Range { start: from, end: visible }) = (&running.batches, readable);
     check_read(&moment.holes, from, batches.end)?;
-    let expected = Batches::of(history.between(from, batches.end).iter().copied());
+    let stored = history.between(from, batches.end).iter().copied();
+    let expected = Batches::of(stored.filter(|batch| !(is_consumer && batch.is_empty())));
     if expected != Some(batches) && running.repair.may_serve_damage(from.max(batches.offset)) {
         Rule::ReadIsFromLog.excused(DAMAGED);
         return Ok(false);
@@ -354,7 +377,15 @@ fn check_aborted(
         listed.iter().map(|(id, first)| (*id, history.compared_first(*first, from))).collect();
     let is_complete =
         required.is_subset(&listed) || is_remote && history.has_nothing_to_skip(from, end);
-    Rule::AbortedAreListed.require(is_complete && listed.is_subset(&allowed), || {
+    let is_skipped = |producer_id: i64, offset: Offset| {
+        let since = history.last_abort(producer_id, from..offset).map_or(i64::MIN, |it| it.0);
+        listed.iter().any(|(id, first)| {
+            *id == producer_id && since < *first && *first <= offset.0.max(from.0)
+        })
+    };
+    let is_right = is_complete && listed.is_subset(&allowed)
+        || history.tolerates_damaged_list(from..end, &is_skipped);
+    Rule::AbortedAreListed.require(is_right, || {
         format!("a read from {from} to {end} lists {listed:?}, and the log has {required:?}")
     })
 }

@@ -1,6 +1,8 @@
 //! The batches in a replica's log according to a trace, and the producer state that follows from
 //! them.
 
+use std::ops::Range;
+
 use kraftig_spec::collect::CollectTree as _;
 use kraftig_spec::partition::trace::{Loaded, StoredBatch};
 use kraftig_spec::producer::{
@@ -130,6 +132,35 @@ impl History {
             None => true,
         };
         from >= self.known_from() && self.between(from, end).iter().all(is_plain)
+    }
+
+    /// Whether an index of aborted transactions may be damaged, and a reader of `offsets` still
+    /// skips exactly the aborted batches. A read verifies no entry that none of its batches needs.
+    /// `is_skipped` receives the producer and the offset of a batch.
+    pub(crate) fn tolerates_damaged_list(
+        &self,
+        offsets: Range<Offset>,
+        is_skipped: &dyn Fn(i64, Offset) -> bool,
+    ) -> bool {
+        let is_right = |batch: &StoredBatch| match batch.entry {
+            Some(Entry::Batch(it)) if it.is_transactional && !batch.is_empty() => {
+                let is_aborted = self.aborted.iter().any(|one| {
+                    one.producer_id == it.producer_id
+                        && (one.first_offset..one.last_offset).contains(&batch.offset.0)
+                });
+                is_skipped(it.producer_id, batch.offset) == is_aborted
+            }
+            _ => true,
+        };
+        self.doubts.aborted
+            && offsets.start >= self.known_from()
+            && self.between(offsets.start, offsets.end).iter().all(is_right)
+    }
+
+    /// Returns the offset of the last marker within `offsets` that aborts a producer's transaction.
+    pub(crate) fn last_abort(&self, producer_id: i64, offsets: Range<Offset>) -> Option<Offset> {
+        let aborts = |batch: &&StoredBatch| matches!(batch.entry, Some(Entry::Marker(it)) if it.producer_id == producer_id && it.aborts);
+        self.between(offsets.start, offsets.end).iter().rfind(aborts).map(|batch| batch.offset)
     }
 
     /// Returns the first offset of an aborted transaction as it is compared for a read at `from`. A

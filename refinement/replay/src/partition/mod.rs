@@ -22,7 +22,7 @@ use crate::Deviation;
 use crate::broker_trace::{self, NodeReplayed};
 use crate::repair::tampered::Tampered;
 pub(crate) use common::Common;
-pub(crate) use history::{EVERYWHERE, StableOffset};
+pub(crate) use history::{EVERYWHERE, History, StableOffset};
 use replica::Disk;
 pub(crate) use replica::Running;
 

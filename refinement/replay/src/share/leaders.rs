@@ -234,6 +234,14 @@ fn check_aborted(fetch: &Fetch, running: &Running) -> Result<(), Deviation> {
     let is_complete = required.iter().all(|it| listed.contains(it));
     let holds = (is_complete || is_remote && history.has_nothing_to_skip(fetch.from, fetch.until))
         && listed.iter().all(|it| allowed.contains(it));
+    let is_skipped = |producer: i64, offset: Offset| {
+        fetch
+            .aborted
+            .iter()
+            .any(|it| it.producer == producer && (it.first..it.last).contains(&offset))
+    };
+    let stable = fetch.from..fetch.until.min(fetch.last_stable);
+    let holds = holds || history.tolerates_damaged_list(stable, &is_skipped);
     Rule::ShareFetchSeesLog.require(holds, || {
         format!("a fetch has the aborted transactions {listed:?}, and the log {required:?}")
     })

@@ -7,6 +7,7 @@ mod cleanup;
 mod coordinator_topics;
 mod damage;
 mod elections;
+mod fetches;
 mod groups;
 mod health;
 mod metadata;
@@ -33,10 +34,11 @@ pub(super) use damage::REPAIRS;
 pub(super) use metadata::observe_replication;
 
 /// The name and the sentence of each rule of the histories, by subject.
-pub(super) const RULES: [(&str, &[(&str, &str)]); 10] = [
+pub(super) const RULES: [(&str, &[(&str, &str)]); 11] = [
     ("Elections of the quorum", elections::RULES),
     ("Metadata", metadata::RULES),
     ("Records", records::RULES),
+    ("Responses to consumers", fetches::RULES),
     ("Compaction and deletion", cleanup::RULES),
     ("Damage", damage::RULES),
     ("Tiered storage", tiering::RULES),
@@ -118,6 +120,7 @@ pub(crate) fn prepare(context: &Context) -> Process {
 /// Starts the workloads of a run, and the check of the cluster's health. Returns their processes.
 pub(crate) fn start(context: &Context) -> Vec<Process> {
     elections::observe(context.clone());
+    fetches::observe(context.clone());
     for node in context.settings().brokers() {
         context.spawn(damage::NAME, damage::watch(context.clone(), node));
     }

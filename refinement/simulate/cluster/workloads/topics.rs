@@ -24,8 +24,6 @@ pub(super) const LATEST: i64 = -1;
 pub(super) const EARLIEST: i64 = -2;
 /// The replica id in `ListOffsets` for which followers respond, too, and with their log end offset.
 const DEBUGGER: i32 = -2;
-/// The time for which a fetch waits for the download of remote records.
-const DOWNLOAD_MS: i32 = 500;
 /// Maximum size of the records of a batch after their decompression.
 const MAX_BATCH_BYTES: usize = 1 << 20;
 
@@ -151,10 +149,7 @@ impl Topic {
                 return Some(ReplicaLog { start, high_watermark, batches: read });
             }
             if read.len() == before {
-                if request.max_wait_ms == DOWNLOAD_MS {
-                    return None;
-                }
-                request.max_wait_ms = DOWNLOAD_MS;
+                return None;
             }
         }
     }

@@ -69,6 +69,14 @@ impl Describe for Cleanup {
             Property::PurgeAwaitsFollowers => {
                 "the leader, whose purge makes a running follower restart".to_owned()
             }
+            Property::FetchHasRecords => name_brokers(
+                after.those(|node| !node.sends_records_or_error()),
+                "a consumer would not get the records that it waits for",
+            ),
+            Property::ConsumersAdvance => name_brokers(
+                after.those(|node| !node.lets_consumers_advance()),
+                "a consumer would get an empty batch, or would not advance",
+            ),
         }
     }
 

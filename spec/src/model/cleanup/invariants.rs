@@ -53,6 +53,28 @@ properties! {
             _ => true,
         },
     }
+
+    /// A consumer that fetches visible records gets some or an error, also while their segment is
+    /// verified or downloaded. The response waits for that.
+    FetchHasRecords {
+        step: |step| step.changed_replicas().all(Node::sends_records_or_error),
+    }
+
+    /// A consumer gets the next visible batches with records, and no empty one. If there are only
+    /// empty ones, it gets the last of them.
+    ConsumersAdvance {
+        step: |step| step.changed_replicas().all(Node::lets_consumers_advance),
+    }
+}
+
+impl Step<'_> {
+    /// Iterates over the replicas whose visible batches may have changed.
+    fn changed_replicas(&self) -> impl Iterator<Item = &Node> {
+        let pairs = self.before.nodes.iter().zip(&self.after.nodes);
+        let changed = pairs
+            .filter(|(old, new)| old.high_watermark != new.high_watermark || old.log != new.log);
+        changed.map(|(_, new)| new)
+    }
 }
 
 /// Returns the values that a consumer reads from a replica, and those that it should read.

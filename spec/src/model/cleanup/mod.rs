@@ -18,11 +18,13 @@
 //! | `actions.rs` | [`Action`], and what clients and the controller do |
 //! | `replication.rs` | fetches, and the steps of a replica |
 //! | `cleaner.rs` | compaction and retention |
+//! | `consumer.rs` | the responses to consumers |
 //! | `invariants.rs`, `liveness.rs` | the properties, each with its check |
 
 mod actions;
 mod bounds;
 mod cleaner;
+mod consumer;
 mod display;
 mod invariants;
 mod liveness;

@@ -190,6 +190,35 @@ fn the_last_record_of_each_key_stays() {
 }
 
 #[test]
+fn the_only_empty_batches_begin_an_epoch_and_are_no_control_batches() {
+    let replica = Replica::new(small());
+    let mut log = replica.create();
+    append(&mut log, 0, &[("key 1", Some("replaced"))]);
+    // It ends a transaction without batches.
+    let mut marker = BatchBuilder::new_control(1, 6, 0);
+    marker.push(Some(&[0, 0, 0, 1]), Some(&[0, 0, 0, 0, 0, 9]));
+    log.append(&of_producer(&marker.build(), 1, -1, TRANSACTIONAL | 0x20), 0).unwrap();
+    for round in 0..100 {
+        let mut builder = BatchBuilder::new(log.end_offset(), 6, 0);
+        builder.push(Some(format!("key {}", round % 3).as_bytes()), Some(b"value"));
+        log.append(&builder.build(), 0).unwrap();
+    }
+    log.expire_producers(i64::MAX);
+    let empty = |log: &mut Log| -> Vec<(i64, bool)> {
+        let headers = batches(log).into_iter().map(|batch| *batch.header());
+        headers
+            .filter(|it| it.record_count == 0)
+            .map(|it| (it.base_offset, it.is_control()))
+            .collect()
+    };
+    compact(&mut log, None, 1000);
+    assert_eq!(empty(&mut log), [(0, false)]);
+    compact(&mut log, None, 2000);
+    assert_eq!(empty(&mut log), [(0, false), (1, false)]);
+    assert_eq!(log.epoch_boundaries(), [(5, 0), (6, 1)]);
+}
+
+#[test]
 fn tombstones_stay_for_their_time() {
     let replica = Replica::new(LogConfig { segment_ms: 10, ..LogConfig::default() });
     let mut log = replica.create();

@@ -88,3 +88,37 @@ fn a_disk_that_does_not_flush_loses() {
         println!("{fault:?}: {lost}");
     }
 }
+
+/// A copy of a compacted log can have a record, and a tombstone for it that is due. One compaction
+/// removes both, here with their segments, which lie behind the last batch of the new one.
+#[test]
+fn no_record_outlives_the_tombstone_that_goes_with_it() {
+    let (path, left) = (Path::new("/simulated/outlives"), Path::new("/simulated/outlives-left"));
+    let config = Arc::new(LogConfig { segment_ms: 10, ..small() });
+    let large = "x".repeat(850);
+    for changes in 0.. {
+        let disk = Disk::mount(path);
+        let mut log = Log::create(&path.join("t-0"), TOPIC, Some(0), config.clone(), 0).unwrap();
+        append(&mut log, 0, &[("first", Some("1"))]);
+        append(&mut log, 100, &[("deleted", Some("1"))]);
+        let tombstone = Batch::parse(&rows(&log, 200, &[("deleted", None)])).unwrap();
+        let due = tombstone.compacted(&tombstone.records(1000).unwrap(), &[true], Some(0));
+        log.append(&due.unwrap(), 200).unwrap();
+        append(&mut log, 300, &[("large", Some(&large))]);
+        append(&mut log, 400, &[("last", Some("1"))]);
+        log.flush(0).unwrap();
+        let expected = last_of_each(&records(&mut log));
+        disk.power_off_after(changes);
+        let is_done = compact_with(&mut log, None, RESOURCES, 1000).is_ok();
+        for seed in 0..4 * seeds() {
+            let _left = disk.after_power_loss(left, seed);
+            let known = Known { recovery_point: 5, ..Known::default() };
+            let (mut log, _) = Log::open(&left.join("t-0"), known, config.clone(), 0).unwrap();
+            assert_eq!(last_of_each(&records(&mut log)), expected, "{changes}, seed {seed}");
+        }
+        if is_done {
+            assert_eq!(batches(&mut log).len(), 3);
+            break;
+        }
+    }
+}

@@ -44,6 +44,12 @@ pub(super) fn responded(broker: &Broker, response: &Responded<'_>) {
         trace.write_client(|| observe::produce_response(number, &produced));
     } else if let Some((fetch, fetched)) = response.decode::<FetchRequest>() {
         if is_of_partitions(&fetch) {
+            let is_consumer = fetch.replica_id.max(fetch.replica_state.replica_id) < 0;
+            if is_consumer && !is_for_repair(&fetch) {
+                for line in observe::empty_batches(number, &fetched) {
+                    trace.write_client(|| line);
+                }
+            }
             let response = observe::fetch_response(&fetched);
             trace.write_client(|| Line::Fetched { number, response });
         }

@@ -12,6 +12,7 @@ use kraftig_spec::partition::{Altered, EpochEnd, IsrMember, IsrRequest};
 use kraftig_spec::producer::{Entry, Marker};
 use kraftig_spec::types::{Epoch, NodeId, Offset, TopicId, Uuid};
 use kraftig_wire::ErrorCode;
+use kraftig_wire::batch::batches;
 use kraftig_wire::messages::alter_partition_request::AlterPartitionRequest;
 use kraftig_wire::messages::alter_partition_response::AlterPartitionResponse;
 use kraftig_wire::messages::delete_records_request::DeleteRecordsRequest;
@@ -166,6 +167,25 @@ pub(crate) fn fetch_response(response: &FetchResponse) -> client_trace::FetchRes
         error => Err(error.0),
     };
     client_trace::FetchResponse { session, reads: reads.collect() }
+}
+
+/// Returns a line for each empty batch in the response to a consumer.
+pub(crate) fn empty_batches(number: u64, response: &FetchResponse) -> Vec<Line> {
+    let mut lines = Vec::new();
+    for topic in &response.responses {
+        for one in &topic.partitions {
+            let all = batches(one.records.clone().unwrap_or_default()).map_while(Result::ok);
+            let headers: Vec<_> = all.map(|batch| *batch.header()).collect();
+            let empty = headers.iter().filter(|header| header.is_empty());
+            lines.extend(empty.map(|header| Line::EmptyBatchSent {
+                number,
+                partition: partition(&topic.topic, topic.topic_id, one.partition_index),
+                is_alone: headers.len() == 1,
+                is_control: header.is_control(),
+            }));
+        }
+    }
+    lines
 }
 
 fn read(data: &PartitionData) -> Read {

@@ -6,9 +6,9 @@ mod share;
 mod transaction;
 
 pub(crate) use client::{
-    deletion_request, deletion_response, fetch_received, fetch_request, fetch_response, fetch_sent,
-    isr_received, isr_requested, listed_offsets, offsets_received, produce_request,
-    produce_response, reported_starts, write_markers,
+    deletion_request, deletion_response, empty_batches, fetch_received, fetch_request,
+    fetch_response, fetch_sent, isr_received, isr_requested, listed_offsets, offsets_received,
+    produce_request, produce_response, reported_starts, write_markers,
 };
 pub(crate) use share::share_state_exchanged;
 pub(crate) use transaction::{

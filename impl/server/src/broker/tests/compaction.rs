@@ -92,6 +92,24 @@ async fn the_dirtiest_log_comes_first() {
 }
 
 #[tokio::test]
+async fn a_crash_during_a_compaction_does_not_make_its_gaps_holes() {
+    let node = node();
+    // The stop stores a recovery point within the second segment, which loses all its records.
+    for _ in 0..4 {
+        node.produce_to(0, keyed("a", "value 0")).await;
+    }
+    let node = node.after_stop();
+    fill(&node, 0).await;
+    assert!(node.replicas.compact_dirtiest().await);
+    // The crash comes before these files are written.
+    std::fs::remove_file(node.directory.path().join("cleaner-offset-checkpoint")).unwrap();
+    let _ = std::fs::remove_file(node.directory.path().join("t-0").join(kraftig_log::MANIFEST));
+    let node = node.after_crash();
+    assert!(node.replicas.damaged().is_empty());
+    assert_eq!(offsets(&node, 0).await.last(), Some(&27));
+}
+
+#[tokio::test]
 async fn a_damaged_log_does_not_delay_other_compactions() {
     let node = node();
     fill(&node, 0).await;

@@ -85,21 +85,6 @@ async fn a_batch_that_has_changed_during_a_stop_is_not_served() {
 }
 
 #[tokio::test]
-async fn a_fetch_waits_for_the_verification_of_a_large_log() {
-    let node = Node::new();
-    node.produce("t", batch(1)).await;
-    node.produce("t", batch(10_000)).await;
-    let node = node.after_stop();
-    let first = request("t", &[(0, 0, batch(1).len() as i32)]);
-    let mut waiting = pin!(node.fetch(FetchRequest { max_wait_ms: i32::MAX, ..first }));
-    assert!(is_pending(&mut waiting).await);
-    node.replicas.start_housekeeping();
-    assert_eq!(found(&soon(waiting).await.responses[0].partitions[0]), [(0, LEADER_EPOCH, 1)]);
-    assert_eq!(noticed(&node), 0);
-    node.replicas.close();
-}
-
-#[tokio::test]
 async fn a_leader_resigns_after_a_follower_has_refused_its_records() {
     let node = leader().await;
     node.replicas.start_housekeeping();

@@ -3,6 +3,7 @@
 
 mod appending;
 mod compaction;
+mod consumers;
 mod damage;
 mod deleting;
 mod directories;

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use kraftig_log::{Log, producer_entry};
 use kraftig_spec::partition::trace::StoredBatch;
 use kraftig_spec::types::{Epoch, Offset};
-use kraftig_wire::batch::{Batch, StoredHeader};
+use kraftig_wire::batch::{Batch, BatchHeader, StoredHeader};
 
 /// The number of bytes per read of a log.
 const CHUNK: usize = 1 << 20;
@@ -27,13 +27,19 @@ pub(crate) fn describe_batches(
             StoredHeader::Batch(batch) => (batch.base_offset, batch.leader_epoch, batch.crc),
             StoredHeader::Legacy(message) => (message.last_offset, -1, message.crc),
         };
+        let records = if header.batch().is_some_and(BatchHeader::is_empty) {
+            StoredBatch::NO_RECORDS
+        } else {
+            let hash = hashes_records.then(|| hash_records(&bytes)).flatten();
+            hash.unwrap_or_default() % StoredBatch::NO_RECORDS
+        };
         Some(StoredBatch {
             offset: Offset(offset),
             end,
             leader_epoch: Epoch(leader_epoch),
             crc,
             timestamp,
-            records: if hashes_records { hash_records(&bytes).unwrap_or_default() } else { 0 },
+            records,
             entry: header.batch().and_then(|header| producer_entry(header, &bytes)),
         })
     })

@@ -188,6 +188,10 @@ impl LazyLog {
         log.is_some_and(|log| log.unverified_for(offset, lists_aborted).is_some())
     }
 
+    pub(super) fn verifies_excerpts_at(&self, offset: i64) -> bool {
+        self.built().is_some_and(|log| log.verifies_excerpts_at(offset))
+    }
+
     pub(super) fn fetch_with(
         &mut self,
         search: &mut Option<FetchSearch>,

@@ -94,7 +94,7 @@ impl Partition {
         for offset in [end - 1, end] {
             let has_offset = self.with_log(|log, _| offset >= log.start_offset());
             if has_offset == Some(true)
-                && (!self.verify_or_request(offset, false)?
+                && (!self.verify_batch(offset)?
                     || self.with_log(|log, _| is_in_hole(log, offset)) == Some(true))
             {
                 return Err(ErrorCode::KAFKA_STORAGE_ERROR);

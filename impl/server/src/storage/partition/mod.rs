@@ -3,6 +3,7 @@
 
 mod append;
 mod compact;
+mod consume;
 mod damage;
 mod delayed_produce;
 mod figures;

@@ -1,7 +1,8 @@
 //! Reads of a partition: records, offsets and leader epochs.
 
 use kraftig_log::{
-    AbortedTransaction, FetchSearch, Fetched, LogError, ReadSlice, TimeSearch, TimestampedOffset,
+    AbortedTransaction, Excerpt, FetchSearch, Fetched, LogError, ReadSlice, TimeSearch,
+    TimestampedOffset,
 };
 use kraftig_mutable::mutable;
 use kraftig_spec::cleanup::Purges;
@@ -12,7 +13,7 @@ use kraftig_wire::batch::BatchError;
 
 use super::lead::code;
 use super::{LazyLog, Partition, State};
-use crate::storage::remote_reads::{Generation, Query, Served};
+use crate::storage::remote_reads::{Generation, Query};
 
 /// The result of a search by time. The inner error is a record that is too large.
 type Searched = Result<Result<Option<TimestampedOffset>, BatchError>, LogError>;
@@ -37,15 +38,25 @@ pub(crate) struct Readable {
     pub(crate) purges: Option<Purges>,
     /// The preferred read replica (KIP-392).
     pub(crate) nearer: Option<NodeId>,
-    /// Whether the records are omitted, because their segment is still being verified.
-    pub(crate) is_unverified: bool,
-    /// Whether the offset is only in tiered storage. The records are omitted until they are
-    /// downloaded, and the slice occupies memory of the cache until it is dropped.
+    /// Whether the records are omitted, because they are still being verified or downloaded.
+    pub(crate) is_pending: bool,
+    /// Whether the offset is only in tiered storage. The slice then occupies memory of the cache
+    /// until it is dropped.
     pub(crate) is_remote: bool,
+    /// Whether one of the batches may have no records.
+    pub(crate) may_have_empty_batch: bool,
     /// Whether a follower may have received the slice before: see [`Partition::sent_again`].
     pub(crate) may_be_repeated: bool,
     /// The value of [`Partition::changes`] at the time of the read.
     pub(crate) changes: u32,
+}
+
+/// The work of a read that runs without the lock of its partition, because it may need the disk.
+#[derive(Default)]
+struct Unlocked {
+    search: Option<FetchSearch>,
+    /// The batches of the result, if they are not verified yet.
+    excerpt: Option<Excerpt>,
 }
 
 /// The offsets of a leader at one time.
@@ -91,16 +102,19 @@ impl Partition {
         min_one_batch: bool,
         reader: Reader,
     ) -> Result<Readable, ErrorCode> {
-        let mut search = None;
+        let mut work = Unlocked::default();
         loop {
             let read =
-                self.read_with(&mut search, &mut offset, epoch, max_bytes, min_one_batch, reader)?;
+                self.read_with(&mut work, &mut offset, epoch, max_bytes, min_one_batch, reader)?;
             let Some(readable) = read else {
-                // The search in old segments may read from the disk, so it runs without the lock.
-                search = search.map(FetchSearch::run);
+                work.search = work.search.map(FetchSearch::run);
                 continue;
             };
-            if !readable.is_unverified
+            if let Some(excerpt) = work.excerpt.take() {
+                if let slice @ Some(_) = self.verify_excerpt(offset, excerpt) {
+                    return Ok(Readable { slice, ..readable });
+                }
+            } else if !readable.is_unverified()
                 || !self.verify_or_request(offset, reader.isolation.lists_aborted())?
             {
                 return Ok(readable);
@@ -118,7 +132,7 @@ impl Partition {
     ) -> Result<Readable, ErrorCode> {
         loop {
             let readable = self.read(offset, -1, max_bytes, true, reader)?;
-            if !readable.is_unverified {
+            if !readable.is_unverified() {
                 return Ok(readable);
             }
             // The read may have continued at the local start.
@@ -127,11 +141,11 @@ impl Partition {
         }
     }
 
-    /// Returns `None` if `search` has to run first, or if it has advanced `from` over remote
-    /// offsets without records.
+    /// Returns `None` if it has to be called again: after the search has run, after it has advanced
+    /// `from` over remote offsets without records, or because an excerpt is not possible.
     fn read_with(
         &self,
-        search: &mut Option<FetchSearch>,
+        Unlocked { search, excerpt }: &mut Unlocked,
         from: &mut i64,
         epoch: i32,
         max_bytes: usize,
@@ -156,20 +170,33 @@ impl Partition {
             return Ok(readable);
         }
         let is_unverified = log.is_unverified(offset, end, lists_aborted);
-        let fetched = if is_unverified {
+        let is_excerpt = is_unverified && log.verifies_excerpts_at(offset);
+        let is_pending = is_unverified && !is_excerpt;
+        let max_bytes = if is_excerpt { max_bytes.min(Excerpt::MAX_BYTES) } else { max_bytes };
+        let fetched = if is_pending {
             Ok(Some(Fetched::default()))
         } else {
             log.fetch_with(search, offset, max_bytes, min_one_batch, end)
         };
-        let fetched = match fetched {
-            Err(LogError::OutOfRange { .. }) => return Err(state.refusal(offset)),
-            fetched => fetched.map_err(|e| self.failed(e))?,
+        let Some(fetched) = fetched.transpose() else { return Ok(None) };
+        let found = fetched.and_then(|fetched| {
+            let aborted = || log.aborted_transactions(offset, &fetched);
+            let aborted = lists_aborted.then(aborted).transpose()?;
+            if let Some(log) = log.built_mut().filter(|_| is_excerpt) {
+                *excerpt = log.excerpt(offset, &fetched, aborted.as_deref())?;
+            }
+            Ok((fetched, aborted))
+        });
+        let (fetched, aborted) = match (found, log.built_mut()) {
+            (Ok(found), _) => found,
+            (Err(LogError::OutOfRange { .. }), _) => return Err(state.refusal(offset)),
+            // An index may be wrong, which the verification corrects.
+            (Err(_), Some(log)) if is_excerpt => {
+                log.require_verification(offset);
+                return Ok(None);
+            }
+            (Err(error), _) => return Err(self.failed(error)),
         };
-        let Some(fetched) = fetched else {
-            return Ok(None);
-        };
-        let aborted = || log.aborted_transactions(offset, &fetched).map_err(|e| self.failed(e));
-        let aborted = lists_aborted.then(aborted).transpose()?;
         let log_start = log.start_offset();
         // Under the same lock as the records, so that no purge comes between the two.
         let purges = if reader.isolation == Isolation::None {
@@ -188,8 +215,9 @@ impl Partition {
             diverging: None,
             purges,
             nearer: None,
-            is_unverified,
+            is_pending,
             is_remote: false,
+            may_have_empty_batch: fetched.may_have_empty_batch,
             may_be_repeated: state.has_repeated_fetch,
             changes: self.changes(),
         }))
@@ -209,19 +237,20 @@ impl Partition {
         let has_catalog = self.cluster.catalogs.get(self.key()).is_some();
         let served =
             self.cluster.remote_reads.read((self.key(), generation), log, has_catalog, query)?;
-        Ok(served.map(|Served { slice, available, continues, aborted, .. }| Readable {
-            slice,
-            available,
-            continues,
+        Ok(served.map(|served| Readable {
+            slice: served.slice,
+            available: served.available,
+            continues: served.continues,
             high_watermark: ends.high_watermark.0,
             last_stable_offset: ends.last_stable_offset.0,
             log_start: log.start.0,
-            aborted: query.lists_aborted.then_some(aborted),
+            aborted: query.lists_aborted.then_some(served.aborted),
             diverging: None,
             purges: None,
             nearer: None,
-            is_unverified: false,
+            is_pending: served.is_pending,
             is_remote: true,
+            may_have_empty_batch: served.may_have_empty_batch,
             may_be_repeated: false,
             changes,
         }))
@@ -277,8 +306,9 @@ impl Partition {
             diverging: None,
             purges: None,
             nearer: None,
-            is_unverified: false,
+            is_pending: false,
             is_remote: false,
+            may_have_empty_batch: false,
             may_be_repeated: false,
             changes: self.changes(),
         }
@@ -376,6 +406,13 @@ impl Partition {
         let Some((_, end)) = find()? else { return Ok(None) };
         self.check_epoch_end(end)?;
         find()
+    }
+}
+
+impl Readable {
+    /// Whether the records are omitted until their local segment is verified.
+    fn is_unverified(&self) -> bool {
+        self.is_pending && !self.is_remote
     }
 }
 

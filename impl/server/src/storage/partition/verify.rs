@@ -1,5 +1,5 @@
-//! Verifies the segments of a partition: before their first use, after a failed read, and in a
-//! scrub. The files are read without the partition's lock.
+//! Verifies the records of a partition: those of a read, and whole segments if that does not
+//! suffice, after a failed read, and in a scrub. The files are read without the partition's lock.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 
 use kraftig_host::task::wait_for_disk;
 use kraftig_log::disk::DiskError;
-use kraftig_log::{Log, LogError};
+use kraftig_log::{Excerpt, Log, LogError, ReadSlice};
 use kraftig_wire::ErrorCode;
 use rustix::io::Errno;
 
@@ -43,6 +43,31 @@ impl Partition {
             next = self.with_log(|log, _| log.segment_from(offset + 1)).flatten();
         }
         Ok(())
+    }
+
+    /// Verifies the result of a read at `offset`, and returns its intact batches. If there are
+    /// none, the next read verifies the whole segment.
+    pub(super) fn verify_excerpt(&self, offset: i64, excerpt: Excerpt) -> Option<ReadSlice> {
+        let confirmed = excerpt.run();
+        self.with_log(|log, _| match &confirmed {
+            Some(confirmed) => log.confirmed(confirmed),
+            None => log.require_verification(offset),
+        });
+        confirmed.map(|confirmed| confirmed.slice)
+    }
+
+    /// Returns whether the batch at `offset` is verified, if possible without the rest of its
+    /// segment. Otherwise like [`verify_or_request`](Self::verify_or_request).
+    pub(super) fn verify_batch(&self, offset: i64) -> Result<bool, ErrorCode> {
+        let excerpt = self.with_log(|log, _| {
+            log.verifies_excerpts_at(offset).then_some(())?;
+            let fetched = log.fetch(offset, 0, true, i64::MAX).ok()?;
+            log.excerpt(offset, &fetched, None).ok()
+        });
+        let is_confirmed = excerpt.flatten().is_some_and(|excerpt| {
+            excerpt.is_none_or(|excerpt| self.verify_excerpt(offset, excerpt).is_some())
+        });
+        Ok(is_confirmed || self.verify_or_request(offset, false)?)
     }
 
     /// Returns whether a read at `offset` can be served now. Otherwise its segment is verified in

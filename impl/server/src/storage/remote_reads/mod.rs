@@ -1,6 +1,6 @@
 //! The downloaded records of tiered partitions, and the downloads that readers have requested.
 //!
-//! A reader never waits for the store. It finds its records in a [`Window`], or requests a download
+//! A read never blocks for the store. It finds its records in a [`Window`], or requests a download
 //! and gets none. The layer `tiering` runs the downloads, and notifies the partition's waiters.
 
 #[cfg(test)]
@@ -159,11 +159,12 @@ impl RemoteReads {
             }
             return Ok(Some(served));
         }
-        if query.offset < query.end && has_catalog && state.request(download, Stage::Needed)? {
+        let is_pending = query.offset < query.end;
+        if is_pending && has_catalog && state.request(download, Stage::Needed)? {
             self.queued.notify_one();
             self.evictable.notify_one();
         }
-        Ok(Some(Served::default()))
+        Ok(Some(Served { is_pending, ..Served::default() }))
     }
 
     /// Queues a search, unless too many are queued.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use kraftig_log::{AbortedTransaction, ReadSlice};
 use kraftig_spec::tiering::{Lineage, RemoteSegment};
+use kraftig_wire::batch::HEADER_SIZE;
 
 /// The leader epoch of a replica, and the number of its truncations. While they are the same, its
 /// log only grows, so its transactions keep their results.
@@ -49,6 +50,10 @@ pub(in crate::storage) struct Served {
     /// Whether there are visible records after the window.
     pub(in crate::storage) continues: bool,
     pub(in crate::storage) aborted: Vec<AbortedTransaction>,
+    /// Whether the records are omitted until they are downloaded.
+    pub(in crate::storage) is_pending: bool,
+    /// Whether one of the batches has the size of a header.
+    pub(in crate::storage) may_have_empty_batch: bool,
     /// Whether the slice ends with the last batch of the window.
     pub(super) is_last: bool,
 }
@@ -86,6 +91,10 @@ impl Window {
         };
         if let Some(&(next, to)) = readable[..count].last() {
             served.slice = ReadSlice::from_bytes(self.bytes.slice(from..to));
+            let mut start = from;
+            let mut sizes =
+                readable[..count].iter().map(|(_, end)| end - std::mem::replace(&mut start, *end));
+            served.may_have_empty_batch = sizes.any(|size| size == HEADER_SIZE);
             if query.lists_aborted {
                 let overlapping =
                     self.aborted.iter().filter(|it| it.overlaps(&(query.offset..next)));

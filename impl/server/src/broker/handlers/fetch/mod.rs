@@ -42,7 +42,7 @@ impl From<FetchResponse> for Fetched {
 /// The topics that a client may not read, or `None` without an authorizer.
 pub type Unreadable = Option<HashSet<Arc<str>>>;
 
-/// Returns when there are enough bytes, after an error, or after the client's timeout. `authorize`
+/// Returns when the response is [due](kraftig_spec::partition::consumer::Contents). `authorize`
 /// selects the unreadable topics of the session, and receives whether the client is a follower.
 pub async fn handle(
     replicas: &ReplicaManager,
@@ -79,7 +79,7 @@ pub async fn handle(
     let leads_more = pin!(replicas.leads_more());
     let mut watch = Watch::new(fetch.replica.is_some());
     let read = fetch.read(&mut watch, Scope::First);
-    let found = if read.enough || request.max_wait_ms <= 0 {
+    let found = if read.due.is_zero() {
         read.found
     } else {
         fetch.wait(read, watch, offline, leads_more).await

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use kraftig_log::ReadSlice;
 use kraftig_mutable::mutable;
+use kraftig_spec::partition::consumer::{Contents, Outcome, Waits};
 use kraftig_spec::types::{NodeId, Uuid};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::fetch_request::{FetchPartition, FetchRequest};
@@ -86,8 +87,8 @@ pub(super) enum Scope {
 pub(super) struct Read {
     /// The results for the response.
     pub(super) found: Vec<PartitionRead>,
-    /// Whether to respond without waiting.
-    pub(super) enough: bool,
+    /// The time after the arrival of the request at which to respond with them.
+    pub(super) due: Duration,
     /// Whether a follower should receive a new high watermark soon.
     pub(super) has_news: bool,
     /// The time until a throttle permits further records for a follower.
@@ -110,6 +111,10 @@ impl PartitionRead {
             Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => 2,
             _ => 0,
         }
+    }
+
+    fn is_pending(&self) -> bool {
+        self.outcome.as_ref().is_ok_and(|readable| readable.is_pending)
     }
 
     /// Whether an incremental response has to contain the partition.
@@ -152,7 +157,7 @@ struct Budget {
     /// Whether a partition has more records in a later segment. Then Kafka does not wait, even if
     /// few bytes are left in this segment.
     continues: bool,
-    failed: bool,
+    contents: Contents,
     /// The time until a throttle permits further records for the follower.
     withheld: Option<Duration>,
 }
@@ -170,14 +175,17 @@ impl Fetch<'_> {
             taken: 0,
             counted: 0,
             continues: false,
-            failed: false,
+            contents: Contents::default(),
             withheld: None,
         }
     }
 
-    fn is_enough(&self, budget: &Budget) -> bool {
+    fn due(&self, budget: &Budget) -> Duration {
         let min_bytes = usize::try_from(self.request.min_bytes).unwrap_or_default();
-        budget.failed || budget.continues || budget.counted >= min_bytes.min(self.limit())
+        let has_min_bytes = budget.continues || budget.counted >= min_bytes.min(self.limit());
+        let records_ms = u32::try_from(self.request.max_wait_ms).unwrap_or_default();
+        let waits = Waits { records_ms, pending_ms: self.replicas.pending_wait_ms() };
+        Duration::from_millis(budget.contents.due_ms(has_min_bytes, waits).into())
     }
 
     /// Finds the partitions and their available records, without reading them yet.
@@ -185,13 +193,13 @@ impl Fetch<'_> {
         let session = self.context.lock();
         if self.context.is_overtaken(&session) {
             // The session may have other partitions than `watch`. The response is an error.
-            return Read { enough: true, ..Read::default() };
+            return Read::default();
         }
         watch.partitions.resize_with(session.len(), Watched::default);
         let is_incremental = self.context.is_incremental();
         let mut budget = self.budget();
         let mut found = Vec::with_capacity(if is_incremental { 0 } else { session.len() });
-        let mut is_replaced = false;
+        let (mut is_replaced, mut unchanged_pending) = (false, Vec::new());
         for (place, watched) in (0..).zip(&mut watch.partitions) {
             if scope == Scope::Changed && watched.is_idle && !watched.has_changed() {
                 continue;
@@ -208,17 +216,27 @@ impl Fetch<'_> {
             watched.is_idle = false;
             if let Ok(readable) = &one.outcome {
                 watched.changes = readable.changes;
-                watched.is_idle =
-                    !is_returned && readable.available == 0 && budget.withheld.is_none();
+                watched.is_idle = !is_returned
+                    && !readable.is_pending
+                    && readable.available == 0
+                    && budget.withheld.is_none();
             }
             if is_returned {
                 found.push(one);
+            } else if one.is_pending() {
+                unchanged_pending.push(one);
+            }
+        }
+        if budget.contents.fails_pending() {
+            found.append(&mut unchanged_pending);
+            for one in found.iter_mut().filter(|one| one.is_pending()) {
+                one.outcome = Err(ErrorCode::KAFKA_STORAGE_ERROR);
             }
         }
         found.sort_by_key(PartitionRead::rank);
         let has_none = watch.partitions.iter().all(|watched| watched.partition.is_none());
         Read {
-            enough: has_none || is_replaced || self.is_enough(&budget),
+            due: if has_none || is_replaced { Duration::ZERO } else { self.due(&budget) },
             has_news: self.replica.is_some() && is_incremental && !found.is_empty(),
             withheld: budget.withheld,
             found,
@@ -242,9 +260,12 @@ impl Fetch<'_> {
             Err(error) => {
                 // As in Kafka, a fetch with an unknown or unreadable partition waits for the other
                 // ones.
-                budget.failed |= error != ErrorCode::UNKNOWN_TOPIC_ID
+                if error != ErrorCode::UNKNOWN_TOPIC_ID
                     && error != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
-                    && error != ErrorCode::TOPIC_AUTHORIZATION_FAILED;
+                    && error != ErrorCode::TOPIC_AUTHORIZATION_FAILED
+                {
+                    budget.contents.add(Outcome::Error);
+                }
                 return PartitionRead { place, partition: None, outcome: Err(error) };
             }
         };
@@ -253,6 +274,9 @@ impl Fetch<'_> {
         let read = || self.read_partition(&partition, cached, replica_fetch, budget);
         let outcome = partition.directory.try_access(read).unwrap_or_else(|error| {
             budget.withheld = Some(STALLED_PAUSE);
+            if self.replica.is_none() {
+                budget.contents.add(Outcome::Stalled);
+            }
             Err(error)
         });
         watched.is_compared |= outcome.is_ok();
@@ -300,17 +324,17 @@ impl Fetch<'_> {
         if reader.may_follow
             && let nearer @ Some(_) = partition.nearer(cached.offset, &self.request.rack_id)
         {
-            budget.failed = true;
+            budget.contents.add(Outcome::Error);
             return Ok(Readable { nearer, ..partition.nothing() });
         }
         let min_one = budget.taken == 0;
         let read = match replica_fetch.map(|replica_fetch| partition.fetched_by(&replica_fetch)) {
             None | Some(Ok(None)) => partition
-                .read(cached.offset, cached.epoch, max, min_one, reader)
+                .fetch(cached.offset, cached.epoch, max, min_one, reader)
                 .map(|readable| self.withhold(partition, readable, budget)),
             Some(Ok(Some(agreed))) => {
                 // Respond immediately, so that the follower truncates its log.
-                budget.failed = true;
+                budget.contents.add(Outcome::Error);
                 Ok(Readable { diverging: Some(agreed), ..partition.nothing() })
             }
             Some(Err(error)) => Err(error),
@@ -322,8 +346,16 @@ impl Fetch<'_> {
                 budget.left = budget.left.saturating_sub(len);
                 budget.counted += len.max(readable.available.min(partition_max));
                 budget.continues |= readable.continues;
+                // A follower repeats its fetch, and a full response has no use for more records.
+                let is_awaited = readable.is_pending && !is_follower && (min_one || max > 0);
+                budget.contents.add(match (len, readable.is_remote) {
+                    (0, _) if is_awaited => Outcome::Pending,
+                    (0, _) => Outcome::Nothing,
+                    (_, false) => Outcome::Records,
+                    (_, true) => Outcome::RemoteRecords,
+                });
             }
-            Err(_) => budget.failed = true,
+            Err(_) => budget.contents.add(Outcome::Error),
         }
         read
     }

@@ -32,20 +32,25 @@ impl<'a> Fetch<'a> {
         mut offline: Pin<&mut Notified<'a>>,
         mut leads_more: Pin<&mut Notified<'a>>,
     ) -> Vec<PartitionRead> {
-        let mut now = Instant::now();
-        let mut deadline = now + self.max_wait();
+        let arrival = Instant::now();
+        let mut now = arrival;
+        // A follower may get its response before it is due.
+        let is_hurried = self.replica.is_some() && self.replicas.has_recent_leaderships();
+        let mut latest = is_hurried.then(|| now + MAX_FOLLOWER_WAIT);
         let mut may_lead_more = self.replica.is_some();
         // A follower that lists partitions has usually just appended records, which are about to be
         // committed. One check after the delay costs less than a wakeup for each high watermark.
         let expects_commits = self.replica.is_some() && !self.request.topics.is_empty();
         let mut commit_check = expects_commits.then(|| now + FOLLOWER_UPDATE_DELAY);
         watch.subscribe(expects_commits);
-        let mut timer = pin!(sleep_until(commit_check.map_or(deadline, |at| at.min(deadline))));
+        let first_check = earlier(commit_check, earlier(latest, arrival + read.due));
+        let mut timer = pin!(sleep_until(first_check));
         let mut is_woken = false;
         loop {
             if read.has_news {
-                deadline = deadline.min(commit_check.unwrap_or(now + FOLLOWER_UPDATE_DELAY));
+                latest = Some(earlier(latest, commit_check.unwrap_or(now + FOLLOWER_UPDATE_DELAY)));
             }
+            let deadline = earlier(latest, arrival + read.due);
             if now >= deadline {
                 return read.found;
             }
@@ -68,7 +73,7 @@ impl<'a> Fetch<'a> {
                 }
                 () = &mut leads_more, if may_lead_more => {
                     may_lead_more = false;
-                    deadline = deadline.min(Instant::now() + FOLLOWER_UPDATE_DELAY);
+                    latest = Some(earlier(latest, Instant::now() + FOLLOWER_UPDATE_DELAY));
                     Scope::All
                 }
                 () = &mut timer => Scope::All,
@@ -78,20 +83,13 @@ impl<'a> Fetch<'a> {
                 watch.stop_ignoring_commits();
             }
             read = self.read(&mut watch, scope);
-            if read.enough {
-                return read.found;
-            }
             is_woken = true;
         }
     }
+}
 
-    fn max_wait(&self) -> Duration {
-        let ms = u64::try_from(self.request.max_wait_ms).unwrap_or_default();
-        if self.replica.is_some() && self.replicas.has_recent_leaderships() {
-            return Duration::from_millis(ms).min(MAX_FOLLOWER_WAIT);
-        }
-        Duration::from_millis(ms)
-    }
+fn earlier(one: Option<Instant>, other: Instant) -> Instant {
+    one.map_or(other, |one| one.min(other))
 }
 
 /// Pauses a fetch that has found some records, but not enough. With thousands of partitions, a

@@ -99,7 +99,8 @@ pub(super) static TIERED: Section = Section {
         key("remote.log.metadata.custom.metadata.max.bytes", Int, Value("128"), AtLeast(0), ReadOnly,
             NoEffect("This node adds no custom metadata to its uploads.")),
         key("remote.fetch.max.wait.ms", Int, Value("500"), AtLeast(1), ClusterWide,
-            NoEffect("A fetch waits for a download as long as for new records.")),
+            AtStart("Maximum time for which the records of a fetch wait for those of other partitions, \
+                which are being downloaded or verified.")),
         key("remote.log.index.file.cache.total.size.bytes", Long, Value("1073741824"), AtLeast(1), ClusterWide, INDEXES),
         internal("remote.log.index.file.cache.ttl.ms", Long, Value("900000"), AtLeast(-1), ReadOnly, INDEXES),
         key("remote.log.manager.copier.thread.pool.size", Int, Value("10"), Threads, ClusterWide, THREADS),
