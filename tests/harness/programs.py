@@ -16,7 +16,7 @@ ROOT = Path(__file__).resolve().parents[2]
 KAFKA = ROOT / "tests" / "kafka" / "apache" / "kafka"
 KRAFTIG = Path(os.environ.get("KRAFTIG", ROOT / "target" / "release" / "kraftig")).absolute()
 KRAFTIG_CHECK = Path(os.environ.get("KRAFTIG_CHECK", ROOT / "target" / "release" / "kraftig-check")).absolute()
-PROGRAMS = ROOT / "tests" / "programs"  # clients in Java and Go
+PROGRAMS = ROOT / "tests" / "programs"  # clients in Java, Go and JavaScript
 LATEST_KAFKA = "4.4.0"
 os.environ.setdefault("KAFKA_VERSION", LATEST_KAFKA)
 

@@ -1,0 +1,1 @@
+"""Each client library reads topics that are compacted, truncated, tiered, restarted or repaired."""
