@@ -139,10 +139,9 @@ impl Produce {
         if let Some(partition) = partition {
             let (index, error) = (partition.index, refusal.error);
             partition.traffic.produced(Some(error));
-            tracing::debug!("Refused records for {}-{index}: {error}", partition.topic);
+            let why = refusal.message.as_deref().or(error.default_message()).unwrap_or_default();
+            tracing::debug!("Refused records for {}-{index} with {error}: {why}", partition.topic);
             if NOTABLE_REFUSALS.contains(&error) {
-                let why =
-                    refusal.message.as_deref().or(error.default_message()).unwrap_or_default();
                 warn_occasionally!(
                     "Refused records for {}-{index} with {error}: {why}",
                     partition.topic
@@ -232,6 +231,10 @@ fn refused(
         batch_index,
         batch_index_error_message: Some(Str::from(text)),
     };
+    // Kafka explains only invalid records and failed verifications of transactions. With a message,
+    // kafka-go returns an error of another type.
+    let has_message = !refusal.records.is_empty()
+        || matches!(refusal.error, ErrorCode::INVALID_TXN_STATE | ErrorCode::NOT_ENOUGH_REPLICAS);
     PartitionProduceResponse {
         index,
         error_code: refusal.error.0,
@@ -239,7 +242,7 @@ fn refused(
         log_append_time_ms: -1,
         log_start_offset: if refusal.with_start { start() } else { -1 },
         record_errors: refusal.records.into_iter().map(record_error).collect(),
-        error_message: refusal.message.map(Str::from),
+        error_message: refusal.message.filter(|_| has_message).map(Str::from),
         ..PartitionProduceResponse::default()
     }
 }
