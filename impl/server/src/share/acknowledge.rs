@@ -73,7 +73,6 @@ pub(crate) async fn handle(
 ) -> ShareAcknowledgeResponse {
     acknowledge(leader, client, request).await.unwrap_or_else(|failure| ShareAcknowledgeResponse {
         error_code: failure.code.0,
-        error_message: failure.message,
         ..ShareAcknowledgeResponse::default()
     })
 }

@@ -4,6 +4,11 @@ use kraftig_spec::authorizer::Operation::{
     Alter, AlterConfigs, ClusterAction, Describe, DescribeConfigs,
 };
 use kraftig_wire::messages as wire;
+use kraftig_wire::messages::describe_client_quotas_response::DescribeClientQuotasResponse;
+use kraftig_wire::messages::describe_user_scram_credentials_request::DescribeUserScramCredentialsRequest;
+use kraftig_wire::messages::describe_user_scram_credentials_response::{
+    DescribeUserScramCredentialsResponse, DescribeUserScramCredentialsResult,
+};
 use kraftig_wire::{ErrorCode, Request};
 
 use super::{Access, Authorize, Verdict, message, whole, with, with_message};
@@ -75,14 +80,46 @@ with_error_code! {
     ;
     describe_acls_request::DescribeAclsRequest,
     describe_quorum_request::DescribeQuorumRequest,
-    describe_user_scram_credentials_request::DescribeUserScramCredentialsRequest,
 }
 
 with_error_code! {
     DescribeConfigs:
     list_config_resources_request::ListConfigResourcesRequest,
     ;
-    describe_client_quotas_request::DescribeClientQuotasRequest,
+}
+
+impl Authorize for wire::describe_client_quotas_request::DescribeClientQuotasRequest {
+    const REQUIRES: &'static str = "cluster: DescribeConfigs";
+
+    fn authorize(&mut self, access: &Access<'_>) -> Verdict<Self::Response> {
+        whole(access.cluster(DescribeConfigs), |error| DescribeClientQuotasResponse {
+            error_code: error.0,
+            error_message: None,
+            entries: None,
+            ..DescribeClientQuotasResponse::default()
+        })
+    }
+}
+
+impl Authorize for DescribeUserScramCredentialsRequest {
+    const REQUIRES: &'static str = "cluster: Describe";
+
+    fn authorize(&mut self, access: &Access<'_>) -> Verdict<Self::Response> {
+        whole(access.cluster(Describe), |error| {
+            // Kafka returns a result for each user, without the name.
+            let result = DescribeUserScramCredentialsResult {
+                error_code: error.0,
+                error_message: None,
+                ..DescribeUserScramCredentialsResult::default()
+            };
+            DescribeUserScramCredentialsResponse {
+                error_code: error.0,
+                error_message: None,
+                results: vec![result; self.users.as_ref().map_or(0, Vec::len)],
+                ..DescribeUserScramCredentialsResponse::default()
+            }
+        })
+    }
 }
 
 impl Authorize for wire::describe_damage_request::DescribeDamageRequest {

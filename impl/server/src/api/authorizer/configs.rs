@@ -14,7 +14,7 @@ use kraftig_wire::messages::describe_configs_response::{
 use kraftig_wire::messages::incremental_alter_configs_request::IncrementalAlterConfigsRequest;
 use kraftig_wire::messages::{alter_configs_response, incremental_alter_configs_response};
 
-use super::{Access, Authorize, Verdict, each, message, with_message};
+use super::{Access, Authorize, Verdict, each, message};
 use crate::controller::ControllerError;
 
 impl Access<'_> {
@@ -33,7 +33,7 @@ impl Access<'_> {
 
     /// Checks a change of a broker's configuration, before the broker validates it.
     pub(in crate::api) fn alters_brokers(&self) -> Result<(), ControllerError> {
-        self.cluster(AlterConfigs).map_err(with_message)
+        self.cluster(AlterConfigs).map_err(|code| ControllerError { code, message: None })
     }
 }
 

@@ -120,10 +120,7 @@ impl Authorize for ConsumerGroupHeartbeatRequest {
             .group(Read, &self.group_id)
             .and_then(|()| topics.try_for_each(|topic| access.topic(Describe, topic)));
         whole(checked, |error| {
-            with(|response: &mut ConsumerGroupHeartbeatResponse| {
-                response.error_code = error.0;
-                response.error_message = Some(message(error));
-            })
+            with(|response: &mut ConsumerGroupHeartbeatResponse| response.error_code = error.0)
         })
     }
 }

@@ -49,8 +49,9 @@ pub async fn delete(
     let deleted = broker.controller.delete_acls(DeleteAcls { filters }).await?;
     let results = deleted.into_iter().map(|deleted| match deleted {
         Ok(acls) => DeleteAclsFilterResult {
+            error_code: ErrorCode::NONE.0,
+            error_message: None,
             matching_acls: acls.iter().map(|acl| matching(acl)).collect(),
-            ..DeleteAclsFilterResult::default()
         },
         Err(error) => deletion_error(&error.into()),
     });
@@ -158,6 +159,8 @@ fn filter(filter: &DeleteAclsFilter) -> AclFilter {
 
 fn matching(acl: &Acl) -> DeleteAclsMatchingAcl {
     DeleteAclsMatchingAcl {
+        error_code: ErrorCode::NONE.0,
+        error_message: None,
         resource_type: acl.resource_type,
         resource_name: Str::from(&acl.resource_name),
         pattern_type: acl.pattern_type,
@@ -165,15 +168,15 @@ fn matching(acl: &Acl) -> DeleteAclsMatchingAcl {
         host: Str::from(&acl.host),
         operation: acl.operation,
         permission_type: acl.permission_type,
-        ..DeleteAclsMatchingAcl::default()
     }
 }
 
 fn creation_result(error: Option<&ControllerError>) -> AclCreationResult {
-    AclCreationResult {
-        error_code: error.map_or(ErrorCode::NONE, |error| error.code).0,
-        error_message: error.and_then(|error| error.message.as_ref()).map(Str::from),
-    }
+    // As in Kafka, the message of a success is empty here, and null in DeleteAcls.
+    error.map_or_else(AclCreationResult::default, |error| AclCreationResult {
+        error_code: error.code.0,
+        error_message: error.message.as_ref().map(Str::from),
+    })
 }
 
 fn deletion_error(error: &ControllerError) -> DeleteAclsFilterResult {

@@ -25,7 +25,6 @@ pub fn handle(
     let filter = QuotaFilter { components, strict: request.strict };
     match controller::describe_client_quotas(image, &filter) {
         Ok(found) => DescribeClientQuotasResponse {
-            error_message: None,
             entries: Some(found.into_iter().map(entry).collect()),
             ..DescribeClientQuotasResponse::default()
         },

@@ -15,7 +15,6 @@ pub fn handle(
     let users = request.users.iter().flatten().map(|user| user.name.as_str());
     let described = controller::describe_user_scram_credentials(image, &users.collect::<Vec<_>>());
     DescribeUserScramCredentialsResponse {
-        error_message: None,
         results: described.into_iter().map(result).collect(),
         ..DescribeUserScramCredentialsResponse::default()
     }
@@ -24,7 +23,7 @@ pub fn handle(
 fn result((user, credentials): DescribedCredentials) -> DescribeUserScramCredentialsResult {
     let info = |(mechanism, iterations)| CredentialInfo { mechanism, iterations };
     let (code, message, credentials) = match credentials {
-        Ok(credentials) => (0, None, credentials),
+        Ok(credentials) => (0, Some(String::new()), credentials),
         Err(error) => (error.code.code(), error.message, Vec::new()),
     };
     DescribeUserScramCredentialsResult {

@@ -39,7 +39,8 @@ pub async fn handle(
     controllers.update(change(version, request)).await?;
     let result = |update: &FeatureUpdateKey| UpdatableFeatureResult {
         feature: update.feature.clone(),
-        error_message: None,
+        // Kafka sends the name of the error code.
+        error_message: Some(Str::from_static("NONE")),
         ..UpdatableFeatureResult::default()
     };
     Ok(UpdateFeaturesResponse {

@@ -32,7 +32,6 @@ pub(crate) async fn handle(
     fetch(leader, client, request, max_bytes).await.unwrap_or_else(|failure| Fetched {
         response: ShareFetchResponse {
             error_code: failure.code.0,
-            error_message: failure.message,
             ..ShareFetchResponse::default()
         },
         ..Fetched::default()
