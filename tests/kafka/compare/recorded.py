@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.harness.cleanup import temp_dir
-from tests.kafka.compare import fetch_sessions, uneven_cluster
+from tests.kafka.compare import empty_fields, fetch_sessions, uneven_cluster
 from tests.kafka.compare.sides import Side, kafka_tools
 from tests.kafka.compare.table import Case, Table, case
 
@@ -33,5 +33,7 @@ def record(side: Side, tables: Iterable[Table], file: Path) -> None:
 if __name__ == "__main__":
     with fetch_sessions.running("kafka", temp_dir()) as kafka:
         record(kafka, fetch_sessions.TABLES, fetch_sessions.RECORDED)
+    with empty_fields.running("kafka", temp_dir()) as kafka:
+        record(kafka, empty_fields.TABLES, empty_fields.RECORDED)
     with uneven_cluster.running("aaaa", temp_dir()) as kafka:
         record(kafka, uneven_cluster.TABLES, uneven_cluster.RECORDED)

@@ -4,7 +4,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from tests.kafka.compare import fetch_sessions, uneven_cluster
+from tests.kafka.compare import empty_fields, fetch_sessions, uneven_cluster
 from tests.kafka.compare.comparison import Comparison, for_each
 from tests.kafka.compare.recorded import Recorded
 
@@ -14,6 +14,12 @@ def nodes(request, tmp_path_factory):
     with ExitStack() as stack:
         sides = [stack.enter_context(fetch_sessions.running(kind, tmp_path_factory.mktemp(kind))) for kind in request.param.split("+")]
         yield Comparison([Recorded(fetch_sessions.RECORDED), *sides])
+
+
+@pytest.fixture(scope="class", params=["kraftig", pytest.param("kafka", marks=[pytest.mark.slow, pytest.mark.kafka])])
+def node_with_acls(request, base):
+    with empty_fields.running(request.param, base) as side:
+        yield Comparison([Recorded(empty_fields.RECORDED), side])
 
 
 @pytest.fixture(scope="module")
@@ -32,6 +38,12 @@ class TestFetchSessions:
     @for_each(fetch_sessions.TABLES)
     def test_same_responses(self, nodes, table):
         nodes.check(table)
+
+
+class TestEmptyFields:
+    @for_each(empty_fields.TABLES)
+    def test_same_responses(self, node_with_acls, table):
+        node_with_acls.check(table)
 
 
 @pytest.mark.slow
