@@ -142,7 +142,7 @@ def test_a_frozen_broker_is_not_compared_after_the_timeout(tmp_path):
     # On a busy machine, the timeout may be too short for the other brokers.
     partition = until("two replicas agree", lambda: (found := compared(cluster, "t", "--command-config", file, timeout_ms=0))["agreeing"] == [[LEADER, FOLLOWER]] and found)
     assert (partition["result"], findings(partition)) == ("incomplete", [("unread", None, [[EDITED]])])
-    has(partition["findings"][0]["message"], "has not responded within 2000 ms")
+    has(partition["findings"][0]["message"], "has not responded within 6000 ms")
 
 
 def test_compaction_under_load_causes_no_alarm(tmp_path):

@@ -8,7 +8,9 @@ use kraftig_wire::batch::StoredHeader;
 
 use crate::batches::first_offset_of;
 use crate::config::LogConfig;
-use crate::damage::{Inspection, begins_in_epochs, contradicts, has_hole, holes_within, typed};
+use crate::damage::{
+    ConfirmedPart, Inspection, begins_in_epochs, contradicts, has_hole, holes_within, typed,
+};
 use crate::disk::ignore_full_disk;
 use crate::error::LogError;
 use crate::manifest::Manifest;
@@ -179,10 +181,11 @@ impl<'a> Loader<'a> {
         };
         segment.distrust(end, entry.as_ref());
         // An excerpt is compared with the stored epochs and with the end of its segment. Neither
-        // may come from the same batches.
+        // may come from the same batches. Only the digest shows that a batch has moved into a gap.
         let has_stored_end = next_base.is_some() || self.expected_end(segment.base) == Some(end);
-        if loaded.is_some() && has_stored_end && segment.size > 0 {
-            segment.confirmed = Some(0..0);
+        let is_dense = entry.is_none_or(|entry| entry.is_dense);
+        if loaded.is_some() && has_stored_end && is_dense && segment.size > 0 {
+            segment.confirmed = Some(ConfirmedPart::default());
         }
         // The end and the last epoch are used before the segment is verified.
         let is_doubtful = self.expected_end(segment.base).is_some_and(|it| it != end)

@@ -290,8 +290,8 @@ impl Log {
         up_to: i64,
     ) -> Result<Option<Fetched>, LogError> {
         let end = up_to.min(self.end);
-        let index = self.segment_at(offset);
         if (self.start..end).contains(&offset) && !has_hole(self.holes(), offset..end) {
+            let (_, index) = self.segments_read_at(offset);
             let query = self.segment_query(index, offset, max_bytes, min_one_batch, end);
             match search.take() {
                 None => {
@@ -317,7 +317,7 @@ impl Log {
         let segment = &self.segments[index];
         let (segment, segment_query) = match segment.sealed() {
             Some(sealed) => (sealed, query),
-            None => (segment.excerpt(query.offset)?, SegmentQuery { up_to: None, ..query }),
+            None => (segment.copy_around(query.offset)?, SegmentQuery { up_to: None, ..query }),
         };
         Some(FetchSearch { directory: self.directory.clone(), segment, segment_query, found: None })
     }

@@ -1,6 +1,5 @@
 //! A segment of a log: a `.log` file of record batches and its indexes.
 
-use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, Weak};
 
@@ -8,7 +7,7 @@ use kraftig_host::sync::lock;
 use kraftig_wire::batch::{BatchHeader, StoredHeader};
 
 use crate::config::LogConfig;
-use crate::damage::{Run, Summary};
+use crate::damage::{ConfirmedPart, Run, Summary};
 use crate::disk::{self, DiskError, File, ignore_full_disk};
 use crate::error::LogError;
 use crate::index::{Indexes, Paths};
@@ -34,9 +33,9 @@ pub(crate) struct Segment {
     pub(crate) summary: Summary,
     /// The batches before this offset have to be verified. The base offset if there are none.
     pub(crate) unverified_end: i64,
-    /// The bytes that [excerpts](crate::Excerpt) have confirmed. `None` if it is verified, or if a
+    /// The batches that [excerpts](crate::Excerpt) have confirmed. `None` if it is verified, or if a
     /// read has to wait for that.
-    pub(crate) confirmed: Option<Range<u32>>,
+    pub(crate) confirmed: Option<ConfirmedPart>,
     /// Whether `largest` was compared with the headers of the batches, for retention.
     pub(crate) is_largest_confirmed: bool,
     /// Its intact batches, if it is damaged. Its other bytes must not be read.
@@ -245,7 +244,7 @@ impl Segment {
 
     /// Returns a copy of the active segment with only the index entries around `offset`, if that is
     /// so far from the end that its batch may have left the page cache.
-    pub(crate) fn excerpt(&self, offset: i64) -> Option<Self> {
+    pub(crate) fn copy_around(&self, offset: i64) -> Option<Self> {
         let entries = &self
             .indexes
             .as_ref()

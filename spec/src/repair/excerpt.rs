@@ -15,6 +15,7 @@ use crate::types::{Epoch, Offset};
 /// Returns whether a batch with a valid checksum is the one that was written at the offset `from`.
 /// `following` is the first offset of the next batch, or else the end of the segment. One damage
 /// cannot move two batches by the same distance, or change both a batch and the stored `epochs`.
+/// It can move a batch into a gap before the next one, so this is not for compacted segments.
 pub fn is_in_place(
     (offsets, leader_epoch): (&Range<Offset>, Epoch),
     from: Offset,

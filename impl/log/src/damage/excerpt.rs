@@ -29,7 +29,7 @@ pub struct Excerpt {
     rest: ReadSlice,
     /// The number of fetched bytes.
     len: usize,
-    /// The requested offset.
+    /// The requested offset, and later the end of the confirmed batches.
     from: i64,
     segment: (i64, Identity),
     segment_end: i64,
@@ -45,8 +45,36 @@ pub struct Excerpt {
 pub struct Confirmed {
     /// The batches.
     pub slice: ReadSlice,
+    /// The requested offset.
+    from: i64,
     segment: (i64, Identity),
     has_transactions: bool,
+}
+
+/// The consecutive batches of a segment that excerpts have confirmed.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ConfirmedPart {
+    /// The lowest requested offset. A search for a lower one may end in `bytes` because of damage.
+    from: i64,
+    bytes: Range<u32>,
+}
+
+impl ConfirmedPart {
+    fn contains(&self, offset: i64, slice: &ReadSlice) -> bool {
+        let Range { start, end } = self.bytes;
+        self.from <= offset && u64::from(start) <= slice.position() && slice.end() <= end.into()
+    }
+
+    /// Adds batches that it touches, or else replaces it by them.
+    fn add(&mut self, from: i64, slice: &ReadSlice) {
+        let (Range { start, end }, known) = (self.bytes.clone(), self.from);
+        let bytes = slice.position() as u32..slice.end() as u32;
+        *self = if bytes.start <= end && start <= bytes.end && start < end {
+            Self { from: from.min(known), bytes: bytes.start.min(start)..bytes.end.max(end) }
+        } else {
+            Self { from, bytes }
+        };
+    }
 }
 
 impl Excerpt {
@@ -56,7 +84,7 @@ impl Excerpt {
     /// Reads the batches. Returns `None` if it cannot confirm the first one, or the aborted
     /// transactions. That need not be damage: [verify the segment](Log::require_verification).
     pub fn run(mut self) -> Option<Confirmed> {
-        let (start, mut aborts) = (self.rest.position(), self.aborts.take());
+        let (start, from, mut aborts) = (self.rest.position(), self.from, self.aborts.take());
         let chunk = CHUNK.min(self.len + HEADER_SIZE);
         let mut batches = StoredBatches::in_chunks(self.rest.clone(), chunk);
         let (mut end, mut has_transactions) = (start, false);
@@ -83,7 +111,7 @@ impl Excerpt {
             }
         }
         let slice = self.rest.range(0..(end - start) as usize)?;
-        Some(Confirmed { slice, segment: self.segment, has_transactions })
+        Some(Confirmed { slice, from, segment: self.segment, has_transactions })
     }
 
     /// Returns the next batch if it ends at the position `limit` or before, and is confirmed.
@@ -117,7 +145,7 @@ fn check_marker(aborts: &mut AbortCheck, header: &BatchHeader, batch: &StoredBat
 impl Log {
     /// Returns whether a read at `offset` may verify an [excerpt](Self::excerpt) instead of the
     /// [whole segments](Self::unverified_for). That is so if the start has opened the segment by
-    /// its indexes, and nothing has cast doubt on it since.
+    /// its indexes, knows of no gap in it, and nothing has cast doubt on it since.
     pub fn verifies_excerpts_at(&self, offset: i64) -> bool {
         (self.start..self.end).contains(&offset)
             && self.segments[self.segment_at(offset)].confirmed.is_some()
@@ -149,9 +177,7 @@ impl Log {
         let Some(slice) = &fetched.slice else { return Ok(None) };
         let segment = &self.segments[index];
         let lists_any = aborted.is_some() && self.transactions.has_aborted(base);
-        let is_confirmed = segment.confirmed.as_ref().is_some_and(|bytes| {
-            u64::from(bytes.start) <= slice.position() && slice.end() <= u64::from(bytes.end)
-        });
+        let is_confirmed = segment.confirmed.as_ref().is_some_and(|it| it.contains(offset, slice));
         if is_confirmed && !lists_any {
             return Ok(None);
         }
@@ -174,8 +200,8 @@ impl Log {
 
     /// Notes the result of an [`Excerpt`], so that further readers of these batches need none. A
     /// segment remembers one range of bytes, which grows with a sequential reader.
-    pub fn confirmed(&mut self, confirmed: &Confirmed) {
-        let Confirmed { slice, segment: (base, identity), has_transactions } = confirmed;
+    pub fn note_confirmed(&mut self, confirmed: &Confirmed) {
+        let Confirmed { slice, from, segment: (base, identity), has_transactions } = confirmed;
         let index = self.segment_at(*base);
         let segment = &mut self.segments[index];
         // Each reader of transactions has its own list to verify.
@@ -183,9 +209,7 @@ impl Log {
             && segment.has_identity(identity)
             && let Some(known) = &mut segment.confirmed
         {
-            let (start, end) = (slice.position() as u32, slice.end() as u32);
-            let touches = start <= known.end && known.start <= end;
-            *known = if touches { start.min(known.start)..end.max(known.end) } else { start..end };
+            known.add(*from, slice);
         }
     }
 }

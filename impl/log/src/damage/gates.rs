@@ -74,7 +74,7 @@ impl Log {
     }
 
     /// Returns the indexes of the first and the last segment that a read at `offset` opens.
-    fn segments_read_at(&self, offset: i64) -> (usize, usize) {
+    pub(crate) fn segments_read_at(&self, offset: i64) -> (usize, usize) {
         let first = self.segment_at(offset);
         let found =
             self.segments[first..].iter().position(|it| it.size > 0 && it.summary.end > offset);

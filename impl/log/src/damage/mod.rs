@@ -23,6 +23,7 @@ use crate::error::LogError;
 use crate::log::Log;
 use crate::segment::log_path;
 
+pub(crate) use excerpt::ConfirmedPart;
 pub use excerpt::{Confirmed, Excerpt};
 pub(crate) use scanner::{Scanner, unless_lost};
 pub(crate) use state::{Run, Summary, digest_of, offsets_in};

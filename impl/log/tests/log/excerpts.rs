@@ -19,7 +19,7 @@ fn read(log: &mut Log, offset: i64, max_bytes: usize, lists_aborted: bool) -> Op
     let slice = match log.excerpt(offset, &fetched, aborted.as_deref()).ok()? {
         Some(excerpt) => {
             let confirmed = excerpt.run()?;
-            log.confirmed(&confirmed);
+            log.note_confirmed(&confirmed);
             confirmed.slice
         }
         None => fetched.slice?,
@@ -91,7 +91,9 @@ fn no_changed_byte_reaches_a_reader() {
             bytes[at] ^= 1 << (at % 3);
             fs::write(replica.file(&name), bytes).unwrap();
             let mut log = reopen(&replica, 28);
-            for (offset, max_bytes) in (0..28).step_by(2).zip([1, 1000].into_iter().cycle()) {
+            // Earlier readers, before and behind an offset, have confirmed batches.
+            let offsets = (0..14).rev().chain(0..14).map(|index| 2 * index);
+            for (offset, max_bytes) in offsets.zip([1000, 1, 1000].into_iter().cycle()) {
                 let Some((bytes, _)) = read(&mut log, offset, max_bytes, false) else { continue };
                 let expected = all[offset as usize / 2..].concat();
                 assert!(expected.starts_with(&bytes), "byte {at} of {name}, offset {offset}");
@@ -114,6 +116,18 @@ fn a_gap_needs_the_verification_of_its_segment() {
     let len = |log: &mut Log, offset| read(log, offset, 1000, false).map(|(bytes, _)| bytes.len());
     let two = Some(2 * batch(0, 1, 0, 5).len());
     assert_eq!([0, 2, 3, 5].map(|offset| len(&mut log, offset)), [two, None, None, two]);
+}
+
+#[test]
+fn a_listed_segment_with_gaps_needs_its_verification() {
+    let replica = Replica::new(LogConfig { segment_ms: 10, ..LogConfig::default() });
+    let mut log = replica.create();
+    for (base, time) in [(0, 0), (2, 0), (3, 100)] {
+        log.append(&batch(base, 1, 0, time), time).unwrap();
+    }
+    log.close(0).unwrap();
+    let log = reopen(&replica, 4);
+    assert_eq!([2, 3].map(|offset| log.verifies_excerpts_at(offset)), [false, true]);
 }
 
 #[test]

@@ -12,14 +12,14 @@ use crate::partition::History;
 
 /// What the rest of a response means for one of its partitions.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Company {
+pub(super) struct OtherPartitions {
     /// Whether a partition has records. The others may then lack theirs.
     has_records: bool,
     /// Whether a partition has an error, which may have replaced its records.
     has_error: bool,
 }
 
-impl Company {
+impl OtherPartitions {
     pub(super) fn of<'a>(reads: impl Iterator<Item = &'a Read> + Clone) -> Self {
         let has_records = |read: &Read| matches!(read, Read::Served(it) if it.batches.is_some());
         Self {
@@ -39,10 +39,10 @@ fn certain(history: &History, offsets: Range<Offset>) -> impl Iterator<Item = &S
 pub(super) fn check_nothing(
     history: &History,
     visible: Range<Offset>,
-    company: Company,
+    others: OtherPartitions,
 ) -> Result<(), Deviation> {
-    let omitted = certain(history, visible.clone()).next().filter(|_| !company.has_records);
-    if omitted.is_some() && company.has_error {
+    let omitted = certain(history, visible.clone()).next().filter(|_| !others.has_records);
+    if omitted.is_some() && others.has_error {
         Rule::FetchHasRecords.excused("another partition has failed");
         return Ok(());
     }

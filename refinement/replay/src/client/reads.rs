@@ -11,7 +11,7 @@ use kraftig_spec::producer::aborted_in;
 use kraftig_spec::types::{Epoch, NodeId, Offset};
 use kraftig_wire::ErrorCode;
 
-use super::consumers::{Company, check_header, check_nothing};
+use super::consumers::{OtherPartitions, check_header, check_nothing};
 use super::sessions::Sessions;
 use super::timeline::{Context, Moment, Offsets, Time, Timeline, any_passes};
 use super::{Rule, without_request};
@@ -53,7 +53,7 @@ struct Query {
     position: Option<Position>,
     /// Whether the response to a consumer has only an empty batch.
     is_header: bool,
-    company: Company,
+    others: OtherPartitions,
 }
 
 impl Reads {
@@ -93,7 +93,7 @@ impl Reads {
         let positions = self.sessions.take(&request);
         let FetchRequest { version, follower, isolation_level, .. } = request;
         let reader = Reader::of_fetch(follower.is_some(), isolation_level, version >= RACK_VERSION);
-        let company = Company::of(response.reads.iter().map(|(_, read)| read));
+        let others = OtherPartitions::of(response.reads.iter().map(|(_, read)| read));
         let mut checked = 0;
         for (partition, read) in &response.reads {
             let is_out_of_range = *read == Read::Error(ErrorCode::OFFSET_OUT_OF_RANGE.0);
@@ -110,7 +110,7 @@ impl Reads {
             }
             let is_header =
                 !self.headers.is_empty() && self.headers.remove(&(number, partition.clone()));
-            let query = Query { since, version, reader, follower, position, is_header, company };
+            let query = Query { since, version, reader, follower, position, is_header, others };
             context.check(partition, Rule::ReaderIsServed, |timeline, running| {
                 query.check(timeline, running, read)
             })?;
@@ -242,7 +242,7 @@ impl Query {
         let visible = isolation.visible_end(ends(offsets, last_stable_offset));
         let Some(batches) = served.batches else {
             let from = requested.filter(|from| is_consumer && is_same_log && *from < visible);
-            return from.map_or(Ok(()), |from| check_nothing(history, from..visible, self.company));
+            return from.map_or(Ok(()), |from| check_nothing(history, from..visible, self.others));
         };
         if !is_same_log && (!is_consumer || self.is_header) {
             Rule::ReadIsFromLog.excused(TRUNCATED);

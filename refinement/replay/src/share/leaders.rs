@@ -234,7 +234,7 @@ fn check_aborted(fetch: &Fetch, running: &Running) -> Result<(), Deviation> {
     let is_complete = required.iter().all(|it| listed.contains(it));
     let holds = (is_complete || is_remote && history.has_nothing_to_skip(fetch.from, fetch.until))
         && listed.iter().all(|it| allowed.contains(it));
-    let is_skipped = |producer: i64, offset: Offset| {
+    let is_skipped = |producer, offset| {
         fetch
             .aborted
             .iter()

@@ -126,7 +126,7 @@ fn header(batch: Batch) -> cleanup::Batch {
         leader_epoch: Epoch(batch.epoch.into()),
         producer_id: if content == Content::Plain { -1 } else { PRODUCER },
         content,
-        is_empty: matches!(batch.entry, Entry::Empty | Entry::EmptyTransactional),
+        is_empty: batch.entry.is_empty(),
         delete_horizon: batch.has_horizon.then_some(NOW),
     }
 }

@@ -1,7 +1,7 @@
 //! The responses that consumers get from a replica. They change no state, so the properties try
 //! each fetch: at every offset, of one segment or of all, and while the segment is pending.
 
-use super::log::{Batch, Entry};
+use super::log::Batch;
 use super::state::Node;
 use crate::partition::consumer::{Contents, Outcome, Selection, Waits};
 
@@ -15,10 +15,6 @@ enum Response {
     Batches(Vec<Batch>),
 }
 
-fn is_empty(batch: &Batch) -> bool {
-    matches!(batch.entry, Entry::Empty | Entry::EmptyTransactional)
-}
-
 /// Fetches `batches`, of which a read returns at most `per_read`. They are pending for `work_ms`.
 fn fetch(batches: &[Batch], per_read: usize, work_ms: u32) -> Response {
     let mut contents = Contents::default();
@@ -28,7 +24,8 @@ fn fetch(batches: &[Batch], per_read: usize, work_ms: u32) -> Response {
     }
     let mut selection = Selection::default();
     for read in batches.chunks(per_read) {
-        let taken = read.iter().filter(|batch| selection.takes(is_empty(batch))).copied().collect();
+        let taken =
+            read.iter().filter(|batch| selection.takes(batch.entry.is_empty())).copied().collect();
         if !selection.reads_on() {
             return Response::Batches(taken);
         }
@@ -48,7 +45,8 @@ impl Node {
     /// Whether each fetch of visible records gets some after a short verification or download, and
     /// an error if that does not end.
     pub(super) fn sends_records_or_error(&self) -> bool {
-        let mut with_records = self.visible_suffixes().filter(|it| !it.iter().all(is_empty));
+        let mut with_records =
+            self.visible_suffixes().filter(|it| !it.iter().all(|it| it.entry.is_empty()));
         with_records.all(|batches| {
             matches!(fetch(batches, 1, 1), Response::Batches(sent) if !sent.is_empty())
                 && fetch(batches, 1, u32::MAX) == Response::Error
@@ -59,7 +57,8 @@ impl Node {
     /// batch.
     pub(super) fn lets_consumers_advance(&self) -> bool {
         self.visible_suffixes().all(|batches| {
-            let mut expected: Vec<_> = batches.iter().filter(|it| !is_empty(it)).copied().collect();
+            let mut expected: Vec<_> =
+                batches.iter().filter(|it| !it.entry.is_empty()).copied().collect();
             if expected.is_empty() {
                 expected.extend(batches.last());
             }

@@ -33,6 +33,10 @@ impl Entry {
         }
     }
 
+    pub(super) fn is_empty(self) -> bool {
+        matches!(self, Self::Empty | Self::EmptyTransactional)
+    }
+
     pub(super) fn is_marker(self) -> bool {
         matches!(self, Self::Commit | Self::Abort)
     }

@@ -113,7 +113,7 @@ async fn a_verification_that_does_not_end_is_an_error_unless_the_response_has_ot
     let node = unverified_leader();
     node.produce("t", batch(1)).await;
     let alone = node.fetch(impatient()).await;
-    assert_eq!(alone.responses[0].partitions[0].error_code, ErrorCode::KAFKA_STORAGE_ERROR.0);
+    assert_eq!(alone.responses[0].partitions[0].error_code, ErrorCode::NOT_LEADER_OR_FOLLOWER.0);
 
     let mut both = impatient();
     both.topics.extend(request("t", &[(0, 0, 1000)]).topics);
@@ -128,5 +128,5 @@ async fn a_session_gets_the_error_of_a_partition_whose_offsets_are_unchanged() {
     let at_end = FetchRequest { session_epoch: 0, ..request("r", &[(0, 10_002, 1)]) };
     let session_id = node.fetch(at_end).await.session_id;
     let response = node.fetch(FetchRequest { session_id, session_epoch: 1, ..impatient() }).await;
-    assert_eq!(response.responses[0].partitions[0].error_code, ErrorCode::KAFKA_STORAGE_ERROR.0);
+    assert_eq!(response.responses[0].partitions[0].error_code, ErrorCode::NOT_LEADER_OR_FOLLOWER.0);
 }

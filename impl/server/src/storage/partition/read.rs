@@ -114,7 +114,7 @@ impl Partition {
                 if let slice @ Some(_) = self.verify_excerpt(offset, excerpt) {
                     return Ok(Readable { slice, ..readable });
                 }
-            } else if !readable.is_unverified()
+            } else if !readable.awaits_verification()
                 || !self.verify_or_request(offset, reader.isolation.lists_aborted())?
             {
                 return Ok(readable);
@@ -132,7 +132,7 @@ impl Partition {
     ) -> Result<Readable, ErrorCode> {
         loop {
             let readable = self.read(offset, -1, max_bytes, true, reader)?;
-            if !readable.is_unverified() {
+            if !readable.awaits_verification() {
                 return Ok(readable);
             }
             // The read may have continued at the local start.
@@ -411,7 +411,7 @@ impl Partition {
 
 impl Readable {
     /// Whether the records are omitted until their local segment is verified.
-    fn is_unverified(&self) -> bool {
+    fn awaits_verification(&self) -> bool {
         self.is_pending && !self.is_remote
     }
 }

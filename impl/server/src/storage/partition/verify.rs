@@ -50,7 +50,7 @@ impl Partition {
     pub(super) fn verify_excerpt(&self, offset: i64, excerpt: Excerpt) -> Option<ReadSlice> {
         let confirmed = excerpt.run();
         self.with_log(|log, _| match &confirmed {
-            Some(confirmed) => log.confirmed(confirmed),
+            Some(confirmed) => log.note_confirmed(confirmed),
             None => log.require_verification(offset),
         });
         confirmed.map(|confirmed| confirmed.slice)

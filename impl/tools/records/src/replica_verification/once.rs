@@ -23,8 +23,9 @@ use super::report::{Finding, Kind, Report, Side, Verdict, members, named, sides}
 const MAX_ATTEMPTS: usize = 3;
 /// Time in which a replica that is not in sync has to catch up. There may be thousands of them.
 const OUT_OF_SYNC_TIMEOUT: Duration = Duration::from_millis(200);
-/// Minimum timeout for a request, so that replicas are also read with `--timeout-ms 0`.
-const MIN_RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Minimum timeout for a request, so that replicas are also read with `--timeout-ms 0`. A broker
+/// holds a fetch for up to 5 s while it verifies or downloads the records.
+const MIN_RESPONSE_TIMEOUT: Duration = Duration::from_secs(6);
 
 pub(super) struct Settings {
     pub(super) fetch_bytes: i32,

@@ -119,8 +119,8 @@ impl Replica<'_> {
                     "Its last stable offset has decreased.".to_owned()
                 }
                 Ok(data) if offset >= end || has_records(&data) => return Ok((offset, data)),
-                // A broker omits the records of a segment while it verifies them. That looks like
-                // a gap up to the last stable offset, which no compaction leaves.
+                // Kafka omits records while it downloads them, and so do earlier releases. That
+                // looks like a gap up to the last stable offset, which no compaction leaves.
                 Ok(_) if since.elapsed() < response_timeout => {
                     sleep(PAUSE).await;
                     continue;

@@ -22,6 +22,9 @@ const REPLICA_STATE_VERSION: i16 = 15;
 /// Pause before a fetch retries a read from a log directory whose disk stalls.
 const STALLED_PAUSE: Duration = Duration::from_millis(100);
 
+/// The outcome for records that were not verified or downloaded in time. It is not sent as it is.
+pub(super) const STILL_PENDING: ErrorCode = ErrorCode::REQUEST_TIMED_OUT;
+
 /// The follower that fetches.
 pub(super) struct Replica<'a> {
     id: NodeId,
@@ -230,7 +233,7 @@ impl Fetch<'_> {
         if budget.contents.fails_pending() {
             found.append(&mut unchanged_pending);
             for one in found.iter_mut().filter(|one| one.is_pending()) {
-                one.outcome = Err(ErrorCode::KAFKA_STORAGE_ERROR);
+                one.outcome = Err(STILL_PENDING);
             }
         }
         found.sort_by_key(PartitionRead::rank);

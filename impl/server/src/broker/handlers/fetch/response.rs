@@ -8,7 +8,7 @@ use kraftig_wire::messages::fetch_response::{
 };
 use kraftig_wire::{ErrorCode, Str};
 
-use super::read::PartitionRead;
+use super::read::{PartitionRead, STILL_PENDING};
 use super::{Fetch, Fetched, Records};
 use crate::broker::fetch_sessions::{Offsets, Session};
 use crate::storage::TopicRef;
@@ -138,12 +138,16 @@ impl Fetch<'_> {
         } else {
             LeaderIdAndEpoch::default()
         };
+        // This is the only error that all clients retry without a report to the application. It has
+        // no current leader, which a client would take for a new one.
+        let error = if error == STILL_PENDING { ErrorCode::NOT_LEADER_OR_FOLLOWER } else { error };
+        let is_unread = is_unknown || error == ErrorCode::TOPIC_AUTHORIZATION_FAILED;
         PartitionData {
             error_code: error.0,
             high_watermark: -1,
             last_stable_offset: -1,
             log_start_offset: -1,
-            aborted_transactions: is_unknown.then(Vec::new),
+            aborted_transactions: is_unread.then(Vec::new),
             records: Some(Bytes::new()),
             current_leader,
             ..data
