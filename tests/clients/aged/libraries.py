@@ -27,6 +27,8 @@ def polls() -> Iterator[None]:
 def read_with_librdkafka(topic: Topic, level: str, end: int) -> Records:
     consumer = confluent_kafka.Consumer({"bootstrap.servers": topic.bootstrap, "group.id": str(uuid.uuid4()), "isolation.level": level})
     try:
+        # Without a known leader, it would look up the first offset only after 500 ms.
+        consumer.list_topics(topic.name, LIMIT_S)
         consumer.assign([confluent_kafka.TopicPartition(topic.name, 0, confluent_kafka.OFFSET_BEGINNING)])
         for _ in polls():
             if (message := consumer.poll(POLL_MS / 1000)) is None:
