@@ -1,11 +1,12 @@
 """Each client delivers exactly the records of each aged topic, in order and once. The same tests run with Kafka, where `FAIL_ON_KAFKA` must fail."""
 
 import re
+from pathlib import Path
 
 import pytest
 
 from tests.clients.aged import raw
-from tests.clients.aged.aging import HISTORIES, RESTARTED, AgedCluster
+from tests.clients.aged.aging import HISTORIES, RESTARTED, RESTARTED_BROKER, AgedCluster
 from tests.clients.aged.matrix import CLIENTS, check
 from tests.clients.aged.topic import COMMITTED, LEVELS, MIB, UNCOMMITTED
 from tests.harness.programs import LATEST_KAFKA
@@ -77,6 +78,18 @@ def test_client_reads_right_after_a_restart(cluster, reader_of, client, level):
     # Each topic is the first one at one level.
     for name in RESTARTED if level == COMMITTED else reversed(RESTARTED):
         require_known_result(cluster, (client.name, name, level), check(client, read, cluster.topics[name], level))
+
+
+@each_level
+def test_the_last_record_after_a_restart_needs_no_read_of_its_segment(cluster, level):
+    def read_bytes():
+        return int(re.search(r"rchar: (\d+)", Path(f"/proc/{cluster[RESTARTED_BROKER].process.pid}/io").read_text())[1])
+    topic = cluster.topics["restarted_large_segment"]
+    cluster.restart()
+    before = read_bytes()
+    with topic.leader.connect() as connection:
+        assert raw.fetch(connection, topic, level, topic.end - 1)["Records"]
+    assert read_bytes() - before <= 4_000_000
 
 
 @pytest.mark.slow

@@ -175,6 +175,9 @@ impl Log {
             return Err(LogError::Malformed { position: 0, problem });
         };
         let Some(slice) = &fetched.slice else { return Ok(None) };
+        if self.segments[index].confirmed.as_ref().is_some_and(|it| it.bytes.is_empty()) {
+            self.check_largest_timestamp(index)?;
+        }
         let segment = &self.segments[index];
         let lists_any = aborted.is_some() && self.transactions.has_aborted(base);
         let is_confirmed = segment.confirmed.as_ref().is_some_and(|it| it.contains(offset, slice));
@@ -196,6 +199,19 @@ impl Log {
             listed_end: if lists_any { self.listed_end(fetched)? } else { i64::MAX },
             aborts: unvouched.map(|listed| AbortCheck::new(listed.to_vec())),
         }))
+    }
+
+    /// Fails unless the segment at `index` has the batch with the largest timestamp that its index
+    /// names. The file of another partition may have the right size, offsets and leader epochs.
+    fn check_largest_timestamp(&mut self, index: usize) -> Result<(), LogError> {
+        let segment = &mut self.segments[index];
+        let Some((timestamp, offset)) = segment.largest else { return Ok(()) };
+        let found = segment.find(&self.directory, offset)?;
+        if found.is_some_and(|(_, header)| header.max_timestamp() == timestamp) {
+            return Ok(());
+        }
+        let problem = format!("the batch at offset {offset} lacks the timestamp {timestamp}");
+        Err(LogError::Malformed { position: 0, problem })
     }
 
     /// Notes the result of an [`Excerpt`], so that further readers of these batches need none. A

@@ -46,8 +46,8 @@ fn closed() -> (Replica, Vec<Bytes>) {
 
 #[test]
 fn an_intact_log_needs_no_verification_of_a_segment() {
-    let (replica, all) = closed();
     for (max_bytes, lists_aborted) in [(1, false), (200, true), (usize::MAX, true)] {
+        let (replica, all) = closed();
         let mut log = reopen(&replica, 28);
         for offset in (0..28).rev() {
             let (bytes, _) = read(&mut log, offset, max_bytes, lists_aborted).unwrap();
@@ -105,11 +105,23 @@ fn no_changed_byte_reaches_a_reader() {
 }
 
 #[test]
+fn the_file_of_another_partition_is_not_served() {
+    let (replica, all) = closed();
+    let path = replica.file(&format!("{FIRST}.log"));
+    let size = fs::read(&path).unwrap().len();
+    let other = (0..14).map(|at| batch(2 * at, 2, if at < 4 { 1 } else { 3 }, 6));
+    let other = other.collect::<Vec<_>>().concat();
+    assert_eq!(other.len(), all.concat().len());
+    fs::write(path, &other[..size]).unwrap();
+    assert_eq!(read(&mut reopen(&replica, 28), 4, 1, false), None);
+}
+
+#[test]
 fn a_gap_needs_the_verification_of_its_segment() {
     let replica = Replica::new(LogConfig::default());
     let mut log = replica.create();
     for base in [0, 1, 2, 5, 6] {
-        log.append(&batch(base, 1, 0, 5), 0).unwrap();
+        log.append_as_follower(&batch(base, 1, 0, 5), 0).unwrap();
     }
     log.close(0).unwrap();
     let mut log = reopen(&replica, 7);
@@ -123,7 +135,7 @@ fn a_listed_segment_with_gaps_needs_its_verification() {
     let replica = Replica::new(LogConfig { segment_ms: 10, ..LogConfig::default() });
     let mut log = replica.create();
     for (base, time) in [(0, 0), (2, 0), (3, 100)] {
-        log.append(&batch(base, 1, 0, time), time).unwrap();
+        log.append_as_follower(&batch(base, 1, 0, time), time).unwrap();
     }
     log.close(0).unwrap();
     let log = reopen(&replica, 4);

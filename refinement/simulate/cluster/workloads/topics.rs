@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use kraftig_wire::batch::{Batch, batches};
+use kraftig_log::disk;
+use kraftig_log::partition_dir::replica_name;
+use kraftig_wire::batch::{Batch, BatchHeader, batches};
 use kraftig_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use kraftig_wire::messages::fetch_response::PartitionData;
 use kraftig_wire::messages::metadata_request::MetadataRequest;
@@ -17,6 +19,7 @@ use super::brokers::Brokers;
 use super::tiering;
 use crate::cluster::context::Context;
 use crate::cluster::settings::pick;
+use crate::cluster::world::log_directories;
 use crate::requests;
 
 /// The timestamps in `ListOffsets` that mean the end and the start of a log.
@@ -39,7 +42,8 @@ pub(super) struct Topic {
 pub(super) struct ReplicaLog {
     pub(super) start: i64,
     pub(super) high_watermark: i64,
-    /// They include markers and aborted transactions. The first one may begin before the log.
+    /// They include markers and aborted transactions, but no empty batches before others. The first
+    /// one may begin before the log.
     pub(super) batches: Vec<Batch>,
 }
 
@@ -152,6 +156,28 @@ impl Topic {
                 return None;
             }
         }
+    }
+
+    /// Returns the headers of the batches in the segments of a replica. Some may be missing while a
+    /// compaction renames the files.
+    pub(super) fn stored_headers(
+        &self,
+        context: &Context,
+        node: i32,
+        partition: i32,
+    ) -> Vec<BatchHeader> {
+        let mut headers = Vec::new();
+        let nodes = context.settings().nodes.iter().filter(|it| it.id == node);
+        for directory in nodes.flat_map(|it| log_directories(*it)) {
+            let directory = directory.join(replica_name(&self.name, partition));
+            let names = disk::list(&directory).unwrap_or_default();
+            let paths = names.iter().map(|name| directory.join(name));
+            for path in paths.filter(|path| path.extension().is_some_and(|it| it == "log")) {
+                let stored = batches(disk::read(&path).unwrap_or_default().into());
+                headers.extend(stored.map_while(Result::ok).map(|batch| *batch.header()));
+            }
+        }
+        headers
     }
 
     /// Returns the Fetch request of a consumer without a session that does not wait.

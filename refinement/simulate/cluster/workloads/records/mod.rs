@@ -125,7 +125,8 @@ async fn read_replicas(
         let described = brokers.send(node, &request).await?.topics.pop()?.partitions.pop()?;
         let end = topic.log_offset(brokers, node, partition, LATEST).await?;
         (described.error_code == 0 && end == log.high_watermark).then_some(())?;
-        replicas.push(Replica { node, log, producers: described.active_producers });
+        let stored = topic.stored_headers(context, node, partition);
+        replicas.push(Replica { node, log, stored, producers: described.active_producers });
     }
     Some(replicas)
 }

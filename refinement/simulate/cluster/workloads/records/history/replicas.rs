@@ -16,6 +16,8 @@ use crate::cluster::workloads::topics::ReplicaLog;
 pub(in super::super) struct Replica {
     pub(in super::super) node: i32,
     pub(in super::super) log: ReplicaLog,
+    /// The headers in its files. Unlike `log`, they include those of empty batches.
+    pub(in super::super) stored: Vec<BatchHeader>,
     pub(in super::super) producers: Vec<ProducerState>,
 }
 
@@ -115,9 +117,9 @@ fn check_values(replica: &Replica, history: &History) -> Result<(), Anomaly> {
 }
 
 /// Checks that a copy of a compacted log would show where each leader epoch begins.
-fn check_epochs(Replica { node, log, .. }: &Replica, history: &History) -> Result<(), Anomaly> {
+fn check_epochs(Replica { node, stored, .. }: &Replica, history: &History) -> Result<(), Anomaly> {
     for (epoch, end) in &history.first_batches {
-        let first = log.batches.iter().map(Batch::header).find(|it| it.leader_epoch == *epoch);
+        let first = stored.iter().find(|it| it.leader_epoch == *epoch);
         let is_kept = first.is_some_and(|it| it.next_offset() <= *end);
         Rule::EpochsKeepFirstBatch.require(is_kept, || {
             format!("a batch of epoch {epoch} ends at {end}, but node {node} has first {first:?}")
@@ -127,7 +129,7 @@ fn check_epochs(Replica { node, log, .. }: &Replica, history: &History) -> Resul
 }
 
 /// Checks the producers of a log from which nothing was removed.
-fn check_producers(Replica { node, log, producers }: &Replica) -> Result<(), Anomaly> {
+fn check_producers(Replica { node, log, producers, .. }: &Replica) -> Result<(), Anomaly> {
     // The epoch and the last sequence number of each producer.
     let mut in_log = BTreeMap::new();
     for header in log.batches.iter().map(Batch::header).filter(|it| it.producer_id >= 0) {
