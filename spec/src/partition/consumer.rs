@@ -30,7 +30,10 @@ pub enum Outcome {
     /// An error, or another result that the consumer has to act on.
     Error,
     /// The records are being verified or downloaded.
-    Pending,
+    Pending {
+        /// The time since they were first requested, by any reader.
+        for_ms: u32,
+    },
     /// The disk stalls. If the response is sent now, the partition has an error.
     Stalled,
 }
@@ -49,7 +52,8 @@ pub struct Waits {
 pub struct Contents {
     has_records: bool,
     has_error: bool,
-    is_pending: bool,
+    /// The shortest time for which a partition has been pending.
+    pending_for_ms: Option<u32>,
     is_stalled: bool,
     remote_partitions: u32,
 }
@@ -67,7 +71,9 @@ impl Contents {
                 self.remote_partitions = self.remote_partitions.saturating_add(1);
             }
             Outcome::Error => self.has_error = true,
-            Outcome::Pending => self.is_pending = true,
+            Outcome::Pending { for_ms } => {
+                self.pending_for_ms = Some(self.pending_for_ms.unwrap_or(for_ms).min(for_ms));
+            }
             Outcome::Stalled => self.is_stalled = true,
         }
     }
@@ -75,14 +81,17 @@ impl Contents {
     /// Returns the time in ms after the arrival of the request at which the response is sent,
     /// unless a partition changes before. `has_min_bytes`: it need not wait for new records.
     ///
-    /// As in Kafka, `MaxWaitMs` does not limit the wait for records that already exist.
+    /// As in Kafka, `MaxWaitMs` does not limit the wait for records that already exist. A slow or
+    /// throttled download delays the other partitions once, and not in each response.
     #[inline]
     pub fn due_ms(&self, has_min_bytes: bool, waits: Waits) -> u32 {
         let for_new_records = if has_min_bytes || self.has_error { 0 } else { waits.records_ms };
         let has_results = self.has_records || self.has_error;
-        let for_existing_records = if (self.is_pending || self.is_stalled) && !has_results {
+        let is_delayed = self.pending_for_ms.is_some() || self.is_stalled;
+        let may_arrive = self.pending_for_ms.is_some_and(|ms| ms < waits.pending_ms);
+        let for_existing_records = if is_delayed && !has_results {
             waits.pending_ms.max(MAX_EMPTY_WAIT_MS)
-        } else if self.is_pending && self.remote_partitions < MAX_REMOTE_PARTITIONS {
+        } else if may_arrive && self.remote_partitions < MAX_REMOTE_PARTITIONS {
             waits.pending_ms
         } else {
             0
@@ -95,7 +104,7 @@ impl Contents {
     /// clients discard a whole response because of one error.
     #[inline]
     pub fn fails_pending(&self) -> bool {
-        self.is_pending && !self.has_records
+        self.pending_for_ms.is_some() && !self.has_records
     }
 }
 
@@ -135,9 +144,11 @@ impl Selection {
 
 #[cfg(all(test, not(feature = "model")))]
 mod tests {
-    use super::Outcome::{Error, Nothing, Pending, Records, RemoteRecords, Stalled};
+    use super::Outcome::{Error, Nothing, Records, RemoteRecords, Stalled};
     use super::*;
 
+    const NEW: Outcome = Outcome::Pending { for_ms: 499 };
+    const SLOW: Outcome = Outcome::Pending { for_ms: 500 };
     const WAITS: Waits = Waits { records_ms: 100, pending_ms: 500 };
 
     fn contents(outcomes: &[Outcome]) -> Contents {
@@ -153,13 +164,16 @@ mod tests {
         let remote = [RemoteRecords; 4];
         for (outcomes, due_ms, fails) in [
             (&[Nothing][..], 0, false),
-            (&[Nothing, Pending], 5000, true),
+            (&[Nothing, NEW], 5000, true),
             (&[Stalled], 5000, false),
-            (&[Error, Pending], 500, true),
-            (&[Pending, Records], 500, false),
+            (&[Error, NEW], 500, true),
+            (&[NEW, Records], 500, false),
+            (&[SLOW], 5000, true),
+            (&[SLOW, Records], 0, false),
+            (&[NEW, SLOW, Records], 500, false),
             (&[Stalled, Records], 0, false),
-            (&[&remote[1..], &[Pending]].concat(), 500, false),
-            (&[&remote[..], &[Pending]].concat(), 0, false),
+            (&[&remote[1..], &[NEW]].concat(), 500, false),
+            (&[&remote[..], &[NEW]].concat(), 0, false),
         ] {
             let contents = contents(outcomes);
             let decided = (contents.due_ms(true, WAITS), contents.fails_pending());
@@ -172,7 +186,7 @@ mod tests {
         let patient = Waits { records_ms: 10_000, pending_ms: 500 };
         assert_eq!(contents(&[Records]).due_ms(false, WAITS), 100);
         assert_eq!(contents(&[Error]).due_ms(false, WAITS), 0);
-        assert_eq!(contents(&[Pending]).due_ms(false, patient), 10_000);
-        assert_eq!(contents(&[Pending]).due_ms(false, Waits { pending_ms: 8000, ..WAITS }), 8000);
+        assert_eq!(contents(&[NEW]).due_ms(false, patient), 10_000);
+        assert_eq!(contents(&[NEW]).due_ms(false, Waits { pending_ms: 8000, ..WAITS }), 8000);
     }
 }

@@ -18,7 +18,7 @@ enum Response {
 /// Fetches `batches`, of which a read returns at most `per_read`. They are pending for `work_ms`.
 fn fetch(batches: &[Batch], per_read: usize, work_ms: u32) -> Response {
     let mut contents = Contents::default();
-    contents.add(Outcome::Pending);
+    contents.add(Outcome::Pending { for_ms: 0 });
     if work_ms > contents.due_ms(true, WAITS) {
         return if contents.fails_pending() { Response::Error } else { Response::Batches(vec![]) };
     }

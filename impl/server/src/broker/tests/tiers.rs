@@ -210,6 +210,22 @@ async fn a_read_below_the_local_start_requests_a_download_and_is_notified() {
     assert_ne!(partition.changes(), remote.changes);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_slow_download_delays_the_other_partitions_of_a_fetch_once() {
+    let (node, _) = tiered_leader().await;
+    node.replicas.remote_reads().open(1);
+    node.produce("t", batch(1)).await;
+    let mut both = request("r", &[(0, 4, 1000)]);
+    both.topics.extend(request("t", &[(0, 0, 1000)]).topics);
+    for expected_ms in [500, 0] {
+        let start = tokio::time::Instant::now();
+        let response = node.fetch(both.clone()).await;
+        let counts = response.responses.iter().map(|topic| found(&topic.partitions[0]).len());
+        assert!(counts.eq([0, 1]));
+        assert_eq!(start.elapsed().as_millis() / 100, expected_ms / 100);
+    }
+}
+
 #[tokio::test]
 async fn offsets_are_listed_in_both_tiers() {
     let (node, _) = tiered_leader().await;

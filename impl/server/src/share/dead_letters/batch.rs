@@ -71,7 +71,7 @@ impl<'a> Letters<'a> {
         }
         let reader = Reader { isolation: Isolation::Uncommitted, may_follow: true };
         let read = partition.read_verified(self.next.0, READ_BYTES, reader).ok();
-        self.lacks_download = read.as_ref().is_some_and(|it| it.is_pending);
+        self.lacks_download = read.as_ref().is_some_and(|it| it.pending_for.is_some());
         if let Some(bytes) = read.and_then(|read| read.slice?.read().ok()) {
             self.copy(bytes);
         }

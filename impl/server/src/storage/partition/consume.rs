@@ -41,7 +41,7 @@ impl Partition {
         loop {
             let mut readable = self.read(offset, epoch, max_bytes, min_one_batch, reader)?;
             let Some(slice) = &readable.slice else {
-                let is_at_end = readable.available == 0 && !readable.is_pending;
+                let is_at_end = readable.available == 0 && readable.pending_for.is_none();
                 let header = last_header.filter(|_| is_at_end && selection.sends_last_header());
                 let bytes = header.map(|header: BatchHeader| header.placeholder().freeze());
                 readable.slice = bytes.and_then(ReadSlice::from_bytes);

@@ -1,5 +1,7 @@
 //! Reads of a partition: records, offsets and leader epochs.
 
+use std::time::Duration;
+
 use kraftig_log::{
     AbortedTransaction, Excerpt, FetchSearch, Fetched, LogError, ReadSlice, TimeSearch,
     TimestampedOffset,
@@ -38,8 +40,9 @@ pub(crate) struct Readable {
     pub(crate) purges: Option<Purges>,
     /// The preferred read replica (KIP-392).
     pub(crate) nearer: Option<NodeId>,
-    /// Whether the records are omitted, because they are still being verified or downloaded.
-    pub(crate) is_pending: bool,
+    /// `Some` if the records are omitted, because they are still being verified or downloaded. For a
+    /// download it is the time since that was requested, and otherwise zero.
+    pub(crate) pending_for: Option<Duration>,
     /// Whether the offset is only in tiered storage. The slice then occupies memory of the cache
     /// until it is dropped.
     pub(crate) is_remote: bool,
@@ -215,7 +218,7 @@ impl Partition {
             diverging: None,
             purges,
             nearer: None,
-            is_pending,
+            pending_for: is_pending.then_some(Duration::ZERO),
             is_remote: false,
             may_have_empty_batch: fetched.may_have_empty_batch,
             may_be_repeated: state.has_repeated_fetch,
@@ -248,7 +251,7 @@ impl Partition {
             diverging: None,
             purges: None,
             nearer: None,
-            is_pending: served.is_pending,
+            pending_for: served.pending_for,
             is_remote: true,
             may_have_empty_batch: served.may_have_empty_batch,
             may_be_repeated: false,
@@ -306,7 +309,7 @@ impl Partition {
             diverging: None,
             purges: None,
             nearer: None,
-            is_pending: false,
+            pending_for: None,
             is_remote: false,
             may_have_empty_batch: false,
             may_be_repeated: false,
@@ -412,7 +415,7 @@ impl Partition {
 impl Readable {
     /// Whether the records are omitted until their local segment is verified.
     fn awaits_verification(&self) -> bool {
-        self.is_pending && !self.is_remote
+        self.pending_for.is_some() && !self.is_remote
     }
 }
 

@@ -159,12 +159,17 @@ impl RemoteReads {
             }
             return Ok(Some(served));
         }
-        let is_pending = query.offset < query.end;
-        if is_pending && has_catalog && state.request(download, Stage::Needed)? {
+        if query.offset >= query.end {
+            return Ok(Some(Served::default()));
+        }
+        if has_catalog && state.request(download, Stage::Needed)? {
             self.queued.notify_one();
             self.evictable.notify_one();
         }
-        Ok(Some(Served { is_pending, ..Served::default() }))
+        // Without a catalog, or with a full queue, the download is not even requested.
+        let request = state.requests.get(&(key, download.offset));
+        let pending_for = Some(request.map_or(Duration::MAX, |it| it.since.elapsed()));
+        Ok(Some(Served { pending_for, ..Served::default() }))
     }
 
     /// Queues a search, unless too many are queued.

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use kraftig_log::{AbortedTransaction, ReadSlice};
@@ -50,8 +51,8 @@ pub(in crate::storage) struct Served {
     /// Whether there are visible records after the window.
     pub(in crate::storage) continues: bool,
     pub(in crate::storage) aborted: Vec<AbortedTransaction>,
-    /// Whether the records are omitted until they are downloaded.
-    pub(in crate::storage) is_pending: bool,
+    /// The time since their download was requested, if the records are omitted until then.
+    pub(in crate::storage) pending_for: Option<Duration>,
     /// Whether one of the batches has the size of a header.
     pub(in crate::storage) may_have_empty_batch: bool,
     /// Whether the slice ends with the last batch of the window.

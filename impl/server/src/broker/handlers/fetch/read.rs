@@ -117,7 +117,7 @@ impl PartitionRead {
     }
 
     fn is_pending(&self) -> bool {
-        self.outcome.as_ref().is_ok_and(|readable| readable.is_pending)
+        self.outcome.as_ref().is_ok_and(|readable| readable.pending_for.is_some())
     }
 
     /// Whether an incremental response has to contain the partition.
@@ -220,7 +220,7 @@ impl Fetch<'_> {
             if let Ok(readable) = &one.outcome {
                 watched.changes = readable.changes;
                 watched.is_idle = !is_returned
-                    && !readable.is_pending
+                    && readable.pending_for.is_none()
                     && readable.available == 0
                     && budget.withheld.is_none();
             }
@@ -350,12 +350,14 @@ impl Fetch<'_> {
                 budget.counted += len.max(readable.available.min(partition_max));
                 budget.continues |= readable.continues;
                 // A follower repeats its fetch, and a full response has no use for more records.
-                let is_awaited = readable.is_pending && !is_follower && (min_one || max > 0);
-                budget.contents.add(match (len, readable.is_remote) {
-                    (0, _) if is_awaited => Outcome::Pending,
-                    (0, _) => Outcome::Nothing,
-                    (_, false) => Outcome::Records,
-                    (_, true) => Outcome::RemoteRecords,
+                let is_awaited = !is_follower && (min_one || max > 0);
+                budget.contents.add(match readable.pending_for.filter(|_| is_awaited) {
+                    Some(time) => {
+                        Outcome::Pending { for_ms: time.as_millis().try_into().unwrap_or(u32::MAX) }
+                    }
+                    None if len == 0 => Outcome::Nothing,
+                    None if readable.is_remote => Outcome::RemoteRecords,
+                    None => Outcome::Records,
                 });
             }
             Err(_) => budget.contents.add(Outcome::Error),

@@ -56,7 +56,7 @@ fn replica(node: i32, start: i64, offsets: &[i64]) -> Replica {
         Batch::parse(&batch.build()).unwrap()
     };
     let log = ReplicaLog { start, high_watermark: 3, batches: offsets.iter().map(batch).collect() };
-    Replica { node, log, producers: Vec::new() }
+    Replica { node, log, stored: Vec::new(), producers: Vec::new() }
 }
 
 #[track_caller]
