@@ -56,11 +56,12 @@ def partition_dirs(node):
 
 def batches(node):
     """Returns {segment: [(first offset, offsets, attributes, whether it has a producer, sequence, records)]}, and the offsets of optional empty
-    batches: one may be the last batch of its producer, one may mark the end of its segment, and one may begin its leader epoch."""
+    batches: one may be the last batch of its producer, one may be the last one of the compaction, and one may begin its leader epoch."""
     found, needless = {}, []
     for d in partition_dirs(node):
         producers, epoch = {-1}, -1
-        for log in sorted(d.glob("*.log")):
+        logs = sorted(d.glob("*.log"))
+        for log in logs:
             data, rows = log.read_bytes(), []
             parsed = list(parse_batches(data))
             eq(sum(len(batch.data) for batch in parsed), len(data), f"bytes of complete batches in {log}")
@@ -68,7 +69,7 @@ def batches(node):
                 begins_epoch, epoch = batch.leader_epoch != epoch, batch.leader_epoch
                 if batch.record_count:
                     rows.append((batch.base_offset, batch.last_offset_delta, batch.attributes, batch.producer_id >= 0, batch.base_sequence, batch.record_count))
-                elif batch is not parsed[-1] and not begins_epoch:
+                elif batch.last_offset + 1 != int(logs[-1].stem) and not begins_epoch:
                     needless += [f"{d.name}: {batch.base_offset}"] * (batch.producer_id in producers)
                     producers.add(batch.producer_id)
             found[f"{d.name}/{log.name}"] = rows

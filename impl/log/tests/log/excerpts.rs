@@ -75,6 +75,17 @@ fn confirmed_batches_are_not_read_again() {
 }
 
 #[test]
+fn batches_between_two_reads_are_not_confirmed() {
+    let (replica, _) = closed();
+    let mut log = reopen(&replica, 28);
+    for offset in [0, 8] {
+        read(&mut log, offset, 1, false).unwrap();
+    }
+    let fetched = log.fetch(4, 1, true, i64::MAX).unwrap();
+    assert!(log.excerpt(4, &fetched, None).unwrap().is_some());
+}
+
+#[test]
 fn no_changed_byte_reaches_a_reader() {
     let (intact, all) = closed();
     let names = crate::common::listing(&intact.path()).into_iter().map(|(name, _)| name);
@@ -173,6 +184,8 @@ fn a_changed_index_of_aborted_transactions_misleads_no_reader() {
         let replica = intact.crash();
         fs::write(replica.file(&name), &bytes).unwrap();
         let mut log = reopen(&replica, 12);
+        // This reader does not verify the list.
+        read(&mut log, 0, usize::MAX, false);
         for (offset, producer) in [(0, 1), (1, 3), (4, 1), (5, 3), (8, 1), (9, 3)] {
             let response = read(&mut log, offset, 1, true);
             assert!(response.is_some() || bytes != original, "offset {offset}");

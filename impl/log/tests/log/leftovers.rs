@@ -240,6 +240,17 @@ fn a_damaged_segment_without_those_that_it_replaces_is_left_alone() {
 }
 
 #[test]
+fn an_empty_new_segment_does_not_inherit_the_aborted_transactions_of_an_old_one() {
+    let partition = Partition::new(Path::new("/simulated/empty-swap"));
+    let entry = [&[0; 2][..], &[1_i64, 0, 1, 2].map(i64::to_be_bytes).concat()].concat();
+    partition.write(0, "txnindex", &entry);
+    partition.write(0, "log.swap", b"");
+    disk::remove(&partition.file(0, "log")).unwrap();
+    let log = open(&partition.directory, CLEAN).unwrap();
+    assert_eq!(log.all_aborted_transactions().unwrap(), []);
+}
+
+#[test]
 fn unknown_files_are_not_deleted() {
     let partition = Partition::new(Path::new("/simulated/strange-files"));
     let strange = ["a.swap", "b.deleted", "0.log", "00000000000000000000.log.bak", "c.cleaned"];

@@ -130,3 +130,31 @@ async fn a_session_gets_the_error_of_a_partition_whose_offsets_are_unchanged() {
     let response = node.fetch(FetchRequest { session_id, session_epoch: 1, ..impatient() }).await;
     assert_eq!(response.responses[0].partitions[0].error_code, ErrorCode::NOT_LEADER_OR_FOLLOWER.0);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_session_keeps_waiting_for_a_partition_when_another_one_changes() {
+    let node = unverified_leader();
+    let mut at_end = FetchRequest { session_epoch: 0, ..request("r", &[(0, 10_002, 1)]) };
+    at_end.topics.extend(request("t", &[(0, 0, 1000)]).topics);
+    let session_id = node.fetch(at_end).await.session_id;
+    let mut waiting =
+        pin!(node.fetch(FetchRequest { session_id, session_epoch: 1, ..impatient() }));
+    assert!(is_pending(&mut waiting).await);
+    node.produce("t", batch(1)).await;
+    assert!(is_pending(&mut waiting).await);
+    assert_eq!(found(&waiting.await.responses[0].partitions[0]).len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_header_is_sent_in_place_of_pending_records() {
+    let mut node = leader("10000000", vec![emptied(&batch(1))]);
+    node.config("r", &[("internal.segment.bytes", "100")]);
+    node.produce("r", batch(1)).await;
+    node.config("r", &[]);
+    node.produce("r", batch(10_000)).await;
+    node.produce("t", batch(1)).await;
+    partition(&node).with_log(|log, _| log.suspect(1));
+    let mut both = request("t", &[(0, 0, 1000)]);
+    both.topics.extend(request("r", &[(0, 0, 1000)]).topics);
+    assert_eq!(found(&node.fetch(both).await.responses[1].partitions[0]), []);
+}

@@ -193,3 +193,20 @@ async fn an_unread_window_is_evicted_late_and_only_for_a_waiting_reader() {
     reads.expire();
     assert!(records(&reads, query(0, 1)).is_empty());
 }
+
+#[tokio::test]
+async fn records_are_pending_without_a_catalog() {
+    let served = opened(1).read((KEY, GENERATION), LOG, false, query(0, 10)).unwrap().unwrap();
+    assert!(served.pending_for.is_some());
+}
+
+#[tokio::test]
+async fn a_read_notices_a_batch_that_is_only_a_header() {
+    let (reads, ends) = (opened(1), vec![(1, 100), (2, 161), (3, 261)]);
+    store(&reads, Window { bytes: vec![0; 261].into(), ends, ..window(0..3) });
+    let may_be_empty = |query| read(&reads, query).unwrap().unwrap().may_have_empty_batch;
+    assert_eq!(
+        [query(0, 1000), query(0, 1), query(2, 1000)].map(may_be_empty),
+        [true, false, false]
+    );
+}
