@@ -33,8 +33,8 @@ pub(crate) struct Segment {
     pub(crate) summary: Summary,
     /// The batches before this offset have to be verified. The base offset if there are none.
     pub(crate) unverified_end: i64,
-    /// The batches that [excerpts](crate::Excerpt) have confirmed. `None` if it is verified, or if a
-    /// read has to wait for that.
+    /// The batches that [excerpts](crate::Excerpt) have confirmed. `None` if it is verified, or if
+    /// a read has to wait for that.
     pub(crate) confirmed: Option<ConfirmedPart>,
     /// Whether `largest` was compared with the headers of the batches, for retention.
     pub(crate) is_largest_confirmed: bool,

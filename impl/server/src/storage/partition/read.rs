@@ -40,8 +40,8 @@ pub(crate) struct Readable {
     pub(crate) purges: Option<Purges>,
     /// The preferred read replica (KIP-392).
     pub(crate) nearer: Option<NodeId>,
-    /// `Some` if the records are omitted, because they are still being verified or downloaded. For a
-    /// download it is the time since that was requested, and otherwise zero.
+    /// `Some` if the records are omitted, because they are still being verified or downloaded. For
+    /// a download it is the time since that was requested, and otherwise zero.
     pub(crate) pending_for: Option<Duration>,
     /// Whether the offset is only in tiered storage. The slice then occupies memory of the cache
     /// until it is dropped.
