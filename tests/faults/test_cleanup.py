@@ -188,8 +188,12 @@ def test_a_new_replica_finds_a_divergence_in_an_epoch_without_records(tmp_path, 
     cluster.elect(3)
 
     def has_only_the_header() -> bool:
-        batches = parse_batches(cluster.fetch(3, diverged)["Records"] or b"")
-        found = [(batch.base_offset, batch.record_count) for batch in batches]
+        # A consumer does not get the header.
+        try:
+            segments = [file.read_bytes() for file in sorted((cluster[3].dirs[0] / f"{TOPIC}-0").glob("*.log"))]
+        except FileNotFoundError:  # a segment is being replaced
+            return False
+        found = [(batch.base_offset, batch.record_count) for data in segments for batch in parse_batches(data) if batch.base_offset >= diverged]
         return len(found) > 1 and found[0] == (diverged, 0) and found[1][0] > last
     cluster.compact_until("the records of the epoch are removed", has_only_the_header)
     cluster.start(4)

@@ -54,7 +54,6 @@ def test_batch_above_the_limit_of_a_fetch_is_delivered(queue):
     assert [member.acquire(MaxBytes=100) for _ in range(2)] == [[(0, 1, 1)], [(2, 3, 1)]]
 
 
-@pytest.mark.slow
 def test_gaps_of_compaction_do_not_fill_the_window(start_node):
     node = start_node(log_cleaner_backoff_ms=100)
     clients = Clients(node)

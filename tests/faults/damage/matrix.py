@@ -30,6 +30,7 @@ PROPERTIES: dict = {
     "log.retention.check.interval.ms": 500,
     "log.initial.task.delay.ms": 0,
 }
+DEBUGGER = -2  # the replica id for which followers respond, too
 # The outcomes, from the worst one on.
 LOST, MISREAD, UNREADABLE, DIFFERENT, INTACT = "lost on all replicas", "read wrongly", "unreadable", "stays damaged", "intact"
 
@@ -69,7 +70,7 @@ class Matrix(Cluster):
         self.write_aborted()
         self.write(1)
         for broker in VICTIMS.values():
-            self.read(broker)  # a manifest lists only verified segments
+            self.verify(broker)
         for self.segment in (1, 2):
             self.write(3)
             until("the closed segments are flushed", self.has_closed_segments)
@@ -77,6 +78,11 @@ class Matrix(Cluster):
         self.in_sync(TOPIC)
         until("the replicas are equal", lambda: all(self.stored(i, p) == self.stored(WITNESS, p) for i in VICTIMS.values() for p in self.partitions))
         self.logs = [self.stored(WITNESS, partition) for partition in self.partitions]
+
+    def verify(self, broker: int) -> None:
+        """Makes a broker verify its first segments, also without a scrub: a manifest lists no others. A search by time does that."""
+        topics = [{"Name": TOPIC, "Partitions": [{"PartitionIndex": partition, "Timestamp": 0} for partition in self.partitions]}]
+        self.send(broker, "ListOffsets", 5, ReplicaId=DEBUGGER, Topics=topics)
 
     def write(self, count: int) -> None:
         for _ in range(count):

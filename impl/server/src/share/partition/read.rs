@@ -6,7 +6,7 @@ use kraftig_spec::share::partition::{Aborted, Acquired, Batch, Event, Fetch};
 use kraftig_spec::share::request::Budget;
 use kraftig_spec::types::Offset;
 use kraftig_wire::ErrorCode;
-use kraftig_wire::batch::StoredHeader;
+use kraftig_wire::batch::{BatchHeader, StoredHeader};
 
 use super::{SharePartition, Status, Wakeups};
 use crate::share::sessions::Fetcher;
@@ -57,6 +57,8 @@ struct Scan {
     batches: Vec<Batch>,
     /// The position after each batch in the slice.
     ends: Vec<usize>,
+    /// The first offsets of the batches without records.
+    empty: Vec<Offset>,
     /// Whether a limit of the fetch has ended it, and not the end of the slice.
     is_complete: bool,
 }
@@ -216,9 +218,11 @@ impl Cursor {
         for found in self.slice.headers() {
             let is_first = scan.batches.is_empty();
             let checked = found.and_then(|(position, header)| {
-                Ok((self.batch(&header, position, next, is_first)?, position + header.size()))
+                let batch = self.batch(&header, position, next, is_first)?;
+                let is_empty = header.batch().is_some_and(BatchHeader::is_empty);
+                Ok((batch, position + header.size(), is_empty))
             });
-            let (batch, size) = match checked {
+            let (batch, size, is_empty) = match checked {
                 Ok(checked) => checked,
                 Err(error) if is_first => return Err(error),
                 Err(_) => break,
@@ -227,6 +231,7 @@ impl Cursor {
             if fits {
                 scan.batches.push(batch);
                 scan.ends.push(size);
+                scan.empty.extend(is_empty.then_some(batch.first));
                 next = batch.last.plus(1);
             }
             scan.is_complete = !fits || next >= end || scan.batches.len() == MAX_BATCHES;
@@ -265,6 +270,9 @@ impl Cursor {
         let mut fetch = Fetch::default();
         (fetch.from, fetch.until) = (self.from, until);
         fetch.batches.clone_from(&scan.batches);
+        // These are gaps for the core. librdkafka never acknowledges a range without a record, so
+        // its offsets would hold the window until their last lock has expired.
+        fetch.batches.retain(|batch| scan.empty.binary_search(&batch.first).is_err());
         fetch.aborted = self.aborted.iter().filter(overlaps).copied().collect();
         (fetch.high_watermark, fetch.last_stable) = (self.high_watermark, self.last_stable);
         fetch
