@@ -56,7 +56,8 @@ fn replica(node: i32, start: i64, offsets: &[i64]) -> Replica {
         Batch::parse(&batch.build()).unwrap()
     };
     let log = ReplicaLog { start, high_watermark: 3, batches: offsets.iter().map(batch).collect() };
-    Replica { node, log, stored: Vec::new(), producers: Vec::new() }
+    let stored = log.batches.iter().map(|it| *it.header()).collect();
+    Replica { node, log, stored, producers: Vec::new() }
 }
 
 #[track_caller]
