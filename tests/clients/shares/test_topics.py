@@ -2,7 +2,6 @@
 
 import time
 
-import pytest
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import NewPartitions
 
