@@ -26,8 +26,8 @@ def create(cluster, name, broker):
 @pytest.mark.slow
 @pytest.mark.parametrize("created", ["other", pytest.param("__share_group_state", marks=KEEPS_WAITING)])
 def test_the_only_replica_stops_if_a_topic_is_created_meanwhile(tmp_path, created):
-    properties = {"broker_heartbeat_interval_ms": 300, "broker_session_timeout_ms": 600_000}
-    with Cluster(tmp_path, "", "k", "kkk", ids=[CONTROLLER, STOPPING, RUNNING, PAUSED], **properties) as cluster:
+    ids = [CONTROLLER, STOPPING, RUNNING, PAUSED]
+    with Cluster(tmp_path, "", "k", "kkk", ids=ids, broker_heartbeat_interval_ms=300, broker_session_timeout_ms=600_000) as cluster:
         cluster.start()
         create(cluster, "t", STOPPING)
         cluster.in_sync("t")
