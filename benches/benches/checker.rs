@@ -5,7 +5,7 @@ use std::hint::black_box;
 use std::time::Duration;
 
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use kraftig_checker::engine::{Fingerprint, Limits, Visited, fingerprint, search};
+use kraftig_engine::{Fingerprint, Limits, Visited, fingerprint, search};
 use kraftig_spec_instrumented::model::Explorable;
 use kraftig_spec_instrumented::model::kraft_tla::{self, KraftTla};
 use kraftig_spec_instrumented::model::quorum::{self, QuorumModel};

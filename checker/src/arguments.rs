@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
-use kraftig_checker::engine::{Limits, Stop};
-use kraftig_checker::os::{free_in_container, free_memory, resident_bytes};
+use kraftig_engine::os::{free_in_container, free_memory, resident_bytes};
+use kraftig_engine::{Limits, Stop};
 use kraftig_spec::model::Named;
 
 use crate::catalog::{self, Changes, Flags, Instance, Model, names};
@@ -139,7 +139,7 @@ pub(crate) fn default_memory() -> usize {
 }
 
 /// Parses a number of bytes with an optional unit.
-pub(crate) fn size(text: &str) -> Result<usize, String> {
+pub fn size(text: &str) -> Result<usize, String> {
     let digits = text.trim_end_matches(|letter: char| !letter.is_ascii_digit());
     let unit = match &text[digits.len()..] {
         "KiB" => 1 << 10,
@@ -155,7 +155,7 @@ pub(crate) fn size(text: &str) -> Result<usize, String> {
 }
 
 /// Parses a duration with its unit: `ms`, `s`, `m` or `h`.
-pub(crate) fn duration(text: &str) -> Result<Duration, String> {
+pub fn duration(text: &str) -> Result<Duration, String> {
     let digits = text.trim_end_matches(|letter: char| !letter.is_ascii_digit());
     let unit_ms = match &text[digits.len()..] {
         "ms" => 1,
@@ -193,7 +193,7 @@ pub(crate) fn limits(
 
 /// Moves the name of a model in front of the flags that precede it: each model has its own flags,
 /// so clap must know it first. `live --json quorum` becomes `live quorum --json`.
-pub(crate) fn model_first(cli: &Command, mut arguments: Vec<OsString>) -> Vec<OsString> {
+pub fn model_first(cli: &Command, mut arguments: Vec<OsString>) -> Vec<OsString> {
     let Some(command) = arguments.get(1).and_then(|name| cli.find_subcommand(name)) else {
         return arguments;
     };
@@ -211,67 +211,4 @@ pub(crate) fn model_first(cli: &Command, mut arguments: Vec<OsString>) -> Vec<Os
         arguments[2..=place].rotate_right(1);
     }
     arguments
-}
-
-#[cfg(test)]
-mod tests {
-    use clap::{CommandFactory, Parser};
-
-    use super::*;
-    use crate::Cli;
-
-    fn moved(line: &str) -> String {
-        let arguments = format!("kraftig-check {line}").split(' ').map(OsString::from).collect();
-        let arguments = model_first(&Cli::command(), arguments);
-        let words: Vec<&str> = arguments[1..].iter().map(|word| word.to_str().unwrap()).collect();
-        words.join(" ")
-    }
-
-    #[test]
-    fn a_duration_has_a_unit() {
-        let durations = ["250ms", "30s", "2m", "1h"].map(|it| duration(it).unwrap().as_millis());
-        assert_eq!(durations, [250, 30_000, 120_000, 3_600_000]);
-        assert!(["", "5", "0s", "-1s", "1.5m", "1d"].iter().all(|it| duration(it).is_err()));
-    }
-
-    #[test]
-    fn the_model_may_come_after_flags() {
-        for (line, expected) in [
-            ("live --json quorum", "live quorum --json"),
-            ("live --mutants quorum --json", "live quorum --mutants --json"),
-            ("live --faults 2 quorum --values 0", "live quorum --faults 2 --values 0"),
-            ("explore --nodes 2 quorum", "explore quorum --nodes 2"),
-            ("explore --nodes=2 --epochs 1 -- quorum", "explore quorum --nodes=2 --epochs 1 --"),
-            ("explore --snapshots --voters 2 quorum", "explore quorum --snapshots --voters 2"),
-            ("explore --static --members 1 group", "explore group --static --members 1"),
-            ("check --servers 2 kraft-tla", "check kraft-tla --servers 2"),
-        ] {
-            assert_eq!(moved(line), expected);
-            let parsed = Cli::try_parse_from(format!("kraftig-check {expected}").split(' '));
-            assert!(parsed.is_ok(), "{expected}: {}", parsed.err().unwrap());
-        }
-    }
-
-    #[test]
-    fn other_words_stay_where_they_are() {
-        for line in [
-            "live quorum --json",
-            "check quorum --html group",
-            "check --html group",
-            "check --html quorum --json",
-            "explore --address quorum",
-            "live --json nothing",
-            "live --json",
-            "live",
-            "mutants --json quorum",
-            "crosscheck --rows quick quorum",
-            "merge --json quorum",
-            "replay --dir quorum group",
-            "nothing --json quorum",
-            "--version",
-        ] {
-            assert_eq!(moved(line), line);
-        }
-        assert_eq!(moved("check --html group quorum"), "check quorum --html group");
-    }
 }

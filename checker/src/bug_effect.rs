@@ -12,7 +12,7 @@ use crate::erased::Position;
 
 /// The first step that differs from the correct code.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct BugEffect {
+pub struct BugEffect {
     pub(crate) step: usize,
     /// What the correct code does, as a sentence that follows one about the bug.
     pub(crate) instead: String,

@@ -1,10 +1,10 @@
 //! Estimates whether a search will fit into the memory, and suggests bounds that do.
 
-mod sizes;
+pub mod sizes;
 
 use std::cmp::Reverse;
 
-use kraftig_checker::engine::Progress;
+use kraftig_engine::Progress;
 
 use crate::catalog::{self, Changes};
 use crate::report::{Subject, grouped};
@@ -19,12 +19,12 @@ const MIN_LEVEL_STATES: u64 = 4000;
 const MAX_SUGGESTIONS: usize = 3;
 
 /// A search, and its memory limit.
-pub(crate) struct Capacity<'a> {
-    pub(crate) subject: &'a Subject,
+pub struct Capacity<'a> {
+    pub subject: &'a Subject,
     /// Whether the search is that of `live`, which stores complete states and their edges.
-    pub(crate) is_live: bool,
+    pub is_live: bool,
     /// The memory limit in bytes.
-    pub(crate) memory: usize,
+    pub memory: usize,
 }
 
 impl Capacity<'_> {
@@ -46,7 +46,7 @@ impl Capacity<'_> {
 
     /// Names the most similar searches that are known to fit. This one has used `bytes` for its
     /// first `states`.
-    pub(crate) fn advice(&self, states: u64, bytes: usize) -> String {
+    pub fn advice(&self, states: u64, bytes: usize) -> String {
         let fitting = self.fitting(states, bytes);
         let mut known = Vec::new();
         for (flags, states) in sizes::of(self.subject.name, self.is_live) {
@@ -79,7 +79,7 @@ impl Capacity<'_> {
 ///
 /// The estimate assumes that the growth from one level to the next keeps falling, by at least a
 /// tenth each time. In large searches it falls more slowly, so the estimate is usually too low.
-fn expected_states(levels: &[u64]) -> Option<u64> {
+pub fn expected_states(levels: &[u64]) -> Option<u64> {
     let &[.., earlier, before, last] = levels else { return None };
     if levels.len() < MIN_LEVELS || last < MIN_LEVEL_STATES {
         return None;
@@ -97,13 +97,13 @@ fn expected_states(levels: &[u64]) -> Option<u64> {
 }
 
 /// Formats a number with its first two digits, and zeros for the others.
-fn rounded(number: u64) -> String {
+pub fn rounded(number: u64) -> String {
     let unit = 10_u64.pow(number.max(1).ilog10().saturating_sub(1));
     grouped(number / unit * unit)
 }
 
 /// Describes the search of a model with these flags.
-fn subject(model: &str, is_live: bool, flags: &str) -> Result<Subject, String> {
+pub fn subject(model: &str, is_live: bool, flags: &str) -> Result<Subject, String> {
     let model = catalog::named(model);
     match model.live.as_ref().filter(|_| is_live) {
         Some(live) => Ok(live.flags.parse_line(flags)?.instantiate(&Changes::default())?.subject),
@@ -116,49 +116,4 @@ fn differences(one: &Subject, other: &Subject) -> usize {
     let bounds = one.bounds_json.as_object().into_iter().flatten();
     let different = bounds.filter(|(name, value)| other.bounds_json[name.as_str()] != **value);
     different.count() + usize::from(one.network != other.network)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The levels of `check quorum`, which has 491,002 states.
-    const LEVELS: [u64; 20] = [
-        1, 1, 2, 3, 8, 35, 116, 319, 735, 1510, 2813, 4891, 8186, 12_964, 19_879, 29_850, 43_154,
-        57_659, 68_745, 70_085,
-    ];
-
-    #[test]
-    fn an_estimate_is_not_much_too_high() {
-        assert_eq!(expected_states(&LEVELS[..11]), None);
-        for count in 12..=LEVELS.len() {
-            let expected = expected_states(&LEVELS[..count]).unwrap();
-            assert!((100_000..620_000).contains(&expected), "{expected} after {count} levels");
-        }
-        assert_eq!(expected_states(&[1, 100, 10_000]), None);
-    }
-
-    #[test]
-    fn advice_names_similar_bounds_that_fit() {
-        let subject = subject("quorum", false, "--nodes 3 --epochs 3 --values 3").unwrap();
-        let advice = |memory| Capacity { subject: &subject, is_live: false, memory }.advice(0, 0);
-        let first = "these bounds fit: `--nodes 3 --epochs 3 --values 1` (7,377,195 states), ";
-        assert!(advice(1 << 30).starts_with(first), "{}", advice(1 << 30));
-        assert_eq!(advice(1 << 10), "lower the bounds, or allow more memory");
-        assert_eq!([0, 99, 1_299_999].map(rounded), ["0", "99", "1,200,000"]);
-    }
-
-    #[test]
-    fn each_size_is_a_documented_search() {
-        let mut pages = crate::documentation::protocol_pages();
-        pages.push(crate::documentation::page("checking/models.md"));
-        let documented: String =
-            pages.iter().map(|path| std::fs::read_to_string(path).unwrap()).collect();
-        for (model, is_live) in catalog::ALL.iter().flat_map(|it| [(it, false), (it, true)]) {
-            for (flags, states) in sizes::of(model.name, is_live) {
-                assert_eq!(subject(model.name, is_live, flags).err(), None, "{flags}");
-                assert!(documented.contains(&grouped(*states)), "{} {flags}", model.name);
-            }
-        }
-    }
 }

@@ -13,24 +13,24 @@ use crate::pre_votes::PreVotes;
 const MAX_CELL: usize = 36;
 
 /// A behaviour that violates a property. Without `why` and `begins`, it is any path to be drawn.
-pub(crate) struct Counterexample {
+pub struct Counterexample {
     /// The violated property and the number of steps.
-    pub(crate) title: String,
+    pub title: String,
     /// The failure and the meaning of the violated property, or empty if unknown. Further lines
     /// relate the path to the proof.
-    pub(crate) why: String,
+    pub why: String,
     /// The initial state and each step.
-    pub(crate) path: Diagram,
+    pub path: Diagram,
     /// For an infinite behaviour, the step after which its loop begins: the last step leads back to
     /// there. If this is the last step, the behaviour ends there.
-    pub(crate) begins: Option<usize>,
+    pub begins: Option<usize>,
     /// The step in which a known bug takes effect, if that is known.
-    pub(crate) bug: Option<BugEffect>,
+    pub bug: Option<BugEffect>,
 }
 
 impl Counterexample {
     /// Creates a counterexample from a path whose last state violates a property.
-    pub(crate) fn new(title: String, why: String, mut path: Diagram) -> Self {
+    pub fn new(title: String, why: String, mut path: Diagram) -> Self {
         PreVotes::correct(&mut path.steps);
         Self { title, why, path, begins: None, bug: None }
     }
@@ -59,7 +59,7 @@ impl Counterexample {
     }
 
     /// Returns the step after which the loop begins, if the loop has any steps.
-    pub(crate) fn round(&self) -> Option<usize> {
+    pub fn round(&self) -> Option<usize> {
         self.begins.filter(|begins| *begins < self.last())
     }
 
@@ -70,7 +70,7 @@ impl Counterexample {
     }
 
     /// Formats the counterexample as text.
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         let Self { title, why, path: Diagram { lanes, steps, .. }, begins, bug } = self;
         let Some(begins) = *begins else {
             let mut title = if why.is_empty() { title.clone() } else { format!("{title}.\n{why}") };
@@ -89,7 +89,7 @@ impl Counterexample {
     }
 
     /// Returns the steps as JSON.
-    pub(crate) fn json(&self) -> Value {
+    pub fn json(&self) -> Value {
         let Self { title, why, path, begins, .. } = self;
         let actions: Vec<_> = path.steps.iter().skip(1).map(|(step, _)| &step.action).collect();
         match begins {
@@ -156,7 +156,7 @@ pub(crate) fn in_proof(property: &str, explanations: &[Explanation]) -> String {
 
 /// Formats a path as a table: each step, and the columns that it changed. The steps are numbered
 /// from `first`.
-fn table(first: usize, title: &str, lanes: &[Lane], steps: &[(PathStep, Drawing)]) -> String {
+pub fn table(first: usize, title: &str, lanes: &[Lane], steps: &[(PathStep, Drawing)]) -> String {
     let steps = steps.iter().map(|(step, _)| step);
     let before = [None].into_iter().chain(steps.clone().map(Some));
     let steps = before.zip(steps).map(|(before, step)| row(before, step));
@@ -224,102 +224,4 @@ fn render(first: usize, rows: &[Vec<String>]) -> String {
         }
     }
     text
-}
-
-#[cfg(test)]
-mod tests {
-    use kraftig_spec::model::draw_path;
-    use kraftig_spec::model::quorum::{Bounds, QuorumModel};
-
-    use super::*;
-
-    #[test]
-    fn every_path_can_be_walked_again() {
-        let model = QuorumModel::new(Bounds::of((3, 2, 1), Some(1))).unwrap();
-        let mut states = vec![model.initial()];
-        for step in 0..12 {
-            let mut found = model.transitions(&states[step]);
-            states.push(found.swap_remove(step * 7 % found.len()).next);
-        }
-        let path = draw_path(&model, &states);
-
-        assert_eq!(path.steps.len(), 13);
-        for steps in path.steps.windows(2) {
-            assert_ne!(steps[0].0.lanes, steps[1].0.lanes, "{} changes nothing", steps[1].0.action);
-        }
-        let table = table(0, "twelve steps", &path.lanes, &path.steps);
-        // Every step must be listed with its changes.
-        assert!(table.lines().any(|line| line.starts_with("12 ")), "{table}");
-        assert!(table.contains("times out") && table.contains("log ["), "{table}");
-    }
-
-    fn step(action: &str, epoch: &str) -> (PathStep, Drawing) {
-        let lanes = vec![vec![("epoch", epoch.to_owned())]];
-        (PathStep { action: action.to_owned(), message: None, lanes }, Drawing::default())
-    }
-
-    #[test]
-    fn a_loop_is_separate_from_its_stem() {
-        let steps = vec![step("start", "0"), step("a", "1"), step("b", "2"), step("c", "1")];
-        let path = Diagram::new(vec![Lane::node("node 1")], steps);
-        let title = "never".to_owned();
-        let mut it = Counterexample { title, why: String::new(), path, begins: Some(1), bug: None };
-        let wanted = "\
-never:
-
-     what happens  node 1
--------------------------
-     start         e0
-1    a             e1
-
-the loop, for ever:
-
-     what happens    node 1
----------------------------
-     here it begins  e1
-2    b               e2
-3    c               e1
-";
-        assert_eq!(it.text(), wanted);
-        assert_eq!(it.json(), json!({ "title": "never", "stem": ["a"], "loop": ["b", "c"] }));
-
-        it.begins = Some(3);
-        assert_eq!(it.round(), None);
-        assert!(it.text().ends_with(
-            "3    c             e1\n\nso it stays for ever: nothing happens any more\n"
-        ));
-        assert_eq!(it.json()["loop"], json!([]));
-    }
-
-    #[test]
-    fn what_did_not_change_is_left_out() {
-        let step = |action: &str, epoch: &str, log: &str| PathStep {
-            action: action.to_owned(),
-            message: None,
-            lanes: vec![
-                vec![("role", "Leader".into()), ("epoch", epoch.into()), ("log", log.into())],
-                vec![("", "[]".to_owned())],
-            ],
-        };
-        let steps = [
-            step("start", "1", "[|]"),
-            step("1 times out; 1 crashes", "2", "[|]"),
-            step("1 appends", "2", "[|2:v1]"),
-        ];
-        let steps = steps.map(|step| (step, Drawing::default()));
-        let lanes = [Lane::node("node 1"), Lane::other("committed")];
-        let wanted = "\
-two steps:
-
-     what happens  node 1       committed
------------------------------------------
-     start         Leader e1    []
-                   log [|]
-1    1 times out;  Leader e2
-     1 crashes     log [|]
-2    1 appends     Leader e2
-                   log [|2:v1]
-";
-        assert_eq!(table(0, "two steps", &lanes, &steps), wanted);
-    }
 }

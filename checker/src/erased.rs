@@ -1,20 +1,18 @@
 //! Models without their types.
 //!
-//! Only this module and `engine/encoded.rs` are compiled for each model.
+//! Only this module and `encoded.rs` of the engine are compiled for each model.
 
 #[cfg(feature = "replay")]
 pub(crate) mod run;
 pub(crate) mod second_opinion;
-#[cfg(test)]
-mod tests;
 
 use std::fmt::Debug;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use kraftig_checker::engine::liveness::{Lasso, Results, check_liveness};
-use kraftig_checker::engine::{self, End, Found, Limits, Progress, Violation, Walked};
+use kraftig_engine::liveness::{Lasso, Results, check_liveness};
+use kraftig_engine::{self as engine, End, Found, Limits, Progress, Violation, Walked};
 use kraftig_spec::model::proof::{self, Link};
 use kraftig_spec::model::{
     Diagram, Drawing, Explorable, Lane, Live, Move, PathStep, Walk, Witness, draw_path, follow,
@@ -26,7 +24,7 @@ use crate::counterexample::{Counterexample, explained, in_proof};
 use crate::report::Report;
 
 /// A model within bounds.
-pub(crate) trait AnyModel: Send + Sync {
+pub trait AnyModel: Send + Sync {
     fn type_name(&self) -> &'static str;
     /// Returns the name and the meaning of each property.
     fn properties(&self) -> Vec<(&'static str, &'static str)>;
@@ -75,8 +73,6 @@ pub(crate) trait AnyModel: Send + Sync {
     fn indices(&self, violation: &Violation) -> Vec<usize>;
     /// Returns the start of a walk.
     fn start(self: Arc<Self>) -> Position;
-    #[cfg(test)]
-    fn test_walk(&self);
 }
 
 impl<M: Walk<State: Hash + Debug, Action: PartialEq + Debug> + Send + 'static> AnyModel for M {
@@ -173,13 +169,6 @@ impl<M: Walk<State: Hash + Debug, Action: PartialEq + Debug> + Send + 'static> A
         let start = Walk::start(&*self);
         Position::new(self, None, start.world, start.state)
     }
-
-    #[cfg(test)]
-    fn test_walk(&self) {
-        tests::fields_stay(self);
-        tests::steps_differ(self);
-        tests::steps_are_drawn(self);
-    }
 }
 
 /// Describes a path whose last state violates a property.
@@ -199,9 +188,9 @@ fn counterexample<M: Walk>(
 }
 
 /// A state on a walk, in which nodes keep their names, and the step that led to it.
-pub(crate) struct Position {
+pub struct Position {
     /// The hash of the canonical state. It is equal for states that differ only in names.
-    pub(crate) fingerprint: u64,
+    pub fingerprint: u64,
     /// The properties that the state violates.
     pub(crate) violated: Vec<&'static str>,
     /// The number of faults in the step.
@@ -233,17 +222,17 @@ impl Position {
     }
 
     /// Returns the result of each possible step. As in a search, there are none after a violation.
-    pub(crate) fn next(&self) -> Vec<Self> {
+    pub fn next(&self) -> Vec<Self> {
         if self.violated.is_empty() { self.step.next() } else { Vec::new() }
     }
 
     /// Describes the step and the state.
-    pub(crate) fn describe(&self) -> PathStep {
+    pub fn describe(&self) -> PathStep {
         self.step.describe()
     }
 
     /// Describes the step and the state, with what the step draws.
-    pub(crate) fn draw(&self) -> (PathStep, Drawing) {
+    pub fn draw(&self) -> (PathStep, Drawing) {
         (self.step.describe(), self.step.draw())
     }
 

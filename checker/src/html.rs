@@ -3,10 +3,10 @@
 //! All content is static HTML. The script only selects the steps of a counterexample. The page can
 //! therefore also be read without scripts, and printed.
 
-pub(crate) mod diagram;
+pub mod diagram;
 mod fields;
 mod path;
-mod plot;
+pub mod plot;
 #[cfg(feature = "replay")]
 pub(crate) mod replay;
 #[cfg(feature = "replay")]
@@ -35,7 +35,7 @@ const POLICY: &str =
     "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; img-src data:";
 
 /// Text that is escaped for HTML elements and attributes.
-pub(crate) struct Escaped<'a>(pub(crate) &'a str);
+pub struct Escaped<'a>(pub &'a str);
 
 impl fmt::Display for Escaped<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -78,7 +78,7 @@ fn failed(path: &std::path::Path, error: &std::io::Error) -> String {
 }
 
 /// Returns the page for a check.
-pub(crate) fn of_check(report: &Report) -> String {
+pub fn of_check(report: &Report) -> String {
     let Report { subject, verdict, complete, compared, levels, .. } = report;
     let Report { unique, generated, witnesses, .. } = report;
     let mut page = begin(subject.model, verdict) + &violations(subject, &report.counterexamples);
@@ -116,7 +116,7 @@ pub(crate) fn of_check(report: &Report) -> String {
 }
 
 /// Returns the page for liveness properties.
-pub(crate) fn of_live(report: &LiveReport) -> String {
+pub fn of_live(report: &LiveReport) -> String {
     let LiveReport { subject, verdict, complete, states, .. } = report;
     let mut page = begin(subject.model, verdict) + &violations(subject, &report.counterexamples);
     let counts = [
@@ -173,7 +173,7 @@ fn end() -> String {
 }
 
 /// Returns the end of a page with this script.
-fn script(script: &str) -> String {
+pub fn script(script: &str) -> String {
     format!("<script>\n{script}</script>\n</body>\n</html>\n")
 }
 
@@ -231,7 +231,7 @@ fn figures(
     text
 }
 
-fn bounds(subject: &Subject, compared: &str, complete: bool) -> String {
+pub fn bounds(subject: &Subject, compared: &str, complete: bool) -> String {
     let Subject { model, network, bounds, mutants, left_out, .. } = subject;
     let mut text = "<section>\n<h2>Bounds</h2>\n<table class=\"bounds\">\n".to_owned();
     let mut row = |name: &str, value: &str| {
@@ -255,7 +255,7 @@ fn bounds(subject: &Subject, compared: &str, complete: bool) -> String {
 }
 
 /// Returns each property with its name, meaning, status and details.
-fn properties<'a>(
+pub fn properties<'a>(
     title: &str,
     rows: impl Iterator<Item = (&'a str, &'a str, &'a str, Option<String>)>,
 ) -> String {
@@ -309,120 +309,4 @@ fn coverage(witnesses: &[(Witness, u64)], complete: bool) -> String {
     }
     text.push_str("</table>\n<p class=\"note\">How often each was reached; bars are logarithmic.</p>\n</section>\n");
     text
-}
-
-#[cfg(test)]
-mod tests {
-    use kraftig_spec::model::{Diagram, Drawing, Lane, PathStep, Transit};
-
-    use crate::report::PropertyResult;
-    use crate::report::liveness::LivenessResult;
-
-    use super::*;
-
-    const HOSTILE: &str = "</script><script>alert(\"1\")</script> & '<b>";
-
-    fn counterexample(title: &str) -> Counterexample {
-        let lanes = vec![Lane::node(HOSTILE), Lane::node("node 2"), Lane::other("committed")];
-        let step = |value: &str| PathStep {
-            action: format!("{HOSTILE}, answer lost; {HOSTILE} crashes"),
-            message: Some((0, 1)),
-            lanes: vec![
-                vec![("role", value.to_owned())],
-                vec![("log", format!("[{HOSTILE}]"))],
-                vec![("", format!("{HOSTILE}{value}"))],
-            ],
-        };
-        let drawing = Drawing::default().request(0, 1, HOSTILE, Transit::Lost).crash(0, HOSTILE);
-        let steps = ["one", HOSTILE, "three", HOSTILE].map(|value| (step(value), drawing.clone()));
-        Counterexample::new(title.to_owned(), HOSTILE.to_owned(), Diagram::new(lanes, steps.into()))
-    }
-
-    fn subject() -> Subject {
-        let (network, bounds) = (HOSTILE.to_owned(), HOSTILE.to_owned());
-        Subject { model: HOSTILE, network, bounds, mutants: vec![HOSTILE], ..Subject::default() }
-    }
-
-    fn check() -> String {
-        of_check(&Report {
-            subject: subject(),
-            verdict: Verdict::new(HOSTILE, HOSTILE, 1),
-            unique: 2,
-            levels: vec![1, 1],
-            properties: vec![PropertyResult { name: HOSTILE, status: HOSTILE, meaning: HOSTILE }],
-            witnesses: vec![(Witness { name: HOSTILE, required: true }, 0)],
-            counterexamples: vec![counterexample(HOSTILE)],
-            ..Report::default()
-        })
-    }
-
-    /// Returns a page for a liveness property with a counterexample of three steps, whose loop
-    /// begins after step `begins`.
-    fn live(begins: usize) -> String {
-        let broken = Counterexample { begins: Some(begins), ..counterexample(HOSTILE) };
-        of_live(&LiveReport {
-            subject: subject(),
-            verdict: Verdict::new("violated", HOSTILE, 1),
-            properties: vec![LivenessResult { name: HOSTILE, status: "broken", pending: 1 }],
-            counterexamples: vec![broken],
-            ..LiveReport::default()
-        })
-    }
-
-    #[test]
-    fn what_comes_from_the_model_is_text() {
-        assert_eq!(
-            Escaped("<a href=\"'&'\">").to_string(),
-            "&lt;a href=&quot;&#39;&amp;&#39;&quot;&gt;"
-        );
-        for page in [check(), live(1), live(3)] {
-            assert!(page.contains("&lt;/script&gt;&lt;script&gt;alert(&quot;1&quot;)"), "{page}");
-            assert!(!page.contains("alert(\"") && !page.contains("<b>,"), "{page}");
-            assert_eq!(page.matches("<script").count(), 1);
-            assert_eq!(page.matches("</script").count(), 1);
-        }
-    }
-
-    #[test]
-    fn nothing_is_fetched() {
-        for page in [check(), live(1)] {
-            for word in ["http:", "https:", "://", " src=", "@import", "url("] {
-                let found = page.find(word).map(|at| &page[at..page.len().min(at + 60)]);
-                assert_eq!(found, None, "{word}");
-            }
-        }
-    }
-
-    #[test]
-    fn a_step_shows_what_it_changes_and_from_what() {
-        let page = check();
-        let (start, step) = page.split_once("data-step=\"1\">\n<p class").expect("two steps");
-        assert!(!start.contains("<del>"));
-        assert!(
-            step.contains(
-                "role</th><td><span class=\"old\"><del>one</del> → </span><ins>&lt;/script"
-            )
-        );
-    }
-
-    #[test]
-    fn a_loop_is_marked_where_it_begins_and_where_it_closes() {
-        let turns = |page: &str| {
-            let details = page.split("<div class=\"details\"").skip(1);
-            details.map(|step| step.contains("<p class=\"turn\">")).collect::<Vec<_>>()
-        };
-        let page = live(1);
-        assert!(
-            page.contains(" data-begins=\"1\">") && page.contains("left:calc(100% * 1 / 3)"),
-            "{page}"
-        );
-        assert_eq!(turns(&page), [false, true, false, true]);
-        assert_eq!(page.matches("class=\"banner turn\"").count(), 2);
-        assert_eq!(page.matches("class=\"around\"").count(), 1);
-        // The behaviour ends, so there is no loop.
-        let page = live(3);
-        assert!(!page.contains("data-begins=") && !page.contains("class=\"around\""), "{page}");
-        assert_eq!(turns(&page), [false, false, false, true]);
-        assert_eq!(turns(&check()), [false; 4]);
-    }
 }

@@ -1,9 +1,6 @@
 //! The expected results in the tables of known bugs, `spec/src/*/known_bugs.txt`. `spec/mutable`
 //! describes their notation.
 
-#[cfg(test)]
-mod docs;
-
 use clap::Parser as _;
 use kraftig_spec::model::KnownBug;
 
@@ -12,11 +9,11 @@ use crate::catalog::{Changes, Flags, LiveFlags, Model};
 use crate::commands::Command;
 
 /// An entry of a table of known bugs.
-pub(crate) struct Bug {
-    pub(crate) name: &'static str,
+pub struct Bug {
+    pub name: &'static str,
     pub(crate) description: &'static str,
     /// The expected results, a line for each.
-    expected: &'static [&'static str],
+    pub expected: &'static [&'static str],
 }
 
 impl Bug {
@@ -38,21 +35,21 @@ impl Bug {
 
 /// The expected results for a model, in the order of the tables.
 #[derive(Default)]
-pub(crate) struct Rows {
-    pub(crate) check: Vec<Row>,
-    pub(crate) live: Vec<LiveRow>,
+pub struct Rows {
+    pub check: Vec<Row>,
+    pub live: Vec<LiveRow>,
 }
 
 /// A search with one or two known bugs, and its expected result.
-pub(crate) struct Row {
-    pub(crate) flags: Box<dyn Flags>,
-    pub(crate) changes: Changes,
+pub struct Row {
+    pub flags: Box<dyn Flags>,
+    pub changes: Changes,
     pub(crate) max_depth: Option<usize>,
-    pub(crate) expected: Expected,
+    pub expected: Expected,
 }
 
 #[derive(Clone, Copy)]
-pub(crate) enum Expected {
+pub enum Expected {
     /// The first violated property, and the number of steps.
     Found(&'static str, usize),
     /// The same as [`Self::Found`], but no other property is ever violated.
@@ -65,14 +62,14 @@ pub(crate) enum Expected {
 }
 
 /// A bug, the bounds in which to search for it, and all liveness properties that it violates.
-pub(crate) struct LiveRow {
-    pub(crate) mutant: &'static str,
+pub struct LiveRow {
+    pub mutant: &'static str,
     pub(crate) flags: Box<dyn LiveFlags>,
     pub(crate) violates: Vec<&'static str>,
 }
 
 /// An expected result with the names in the table.
-enum Sentence {
+pub enum Sentence {
     Found { is_only: bool, property: &'static str, steps: usize },
     Survives { reason: &'static str },
     Violates { properties: Vec<&'static str> },
@@ -81,7 +78,7 @@ enum Sentence {
 impl Sentence {
     /// Splits a line such as `found by ElectionSafety in 8 steps with check quorum --epochs
     /// 1` into the result and the command.
-    fn parse(line: &'static str) -> Option<(Self, &'static str)> {
+    pub fn parse(line: &'static str) -> Option<(Self, &'static str)> {
         if let Some(survives) = line.strip_prefix("survives ") {
             let (command, reason) = survives.split_once(" because ")?;
             return Some((Self::Survives { reason }, command));
@@ -102,7 +99,7 @@ impl Sentence {
 }
 
 impl Rows {
-    pub(crate) fn of(model: &Model) -> Result<Self, String> {
+    pub fn of(model: &Model) -> Result<Self, String> {
         let mut rows = Self::default();
         for Bug { name, expected, .. } in (model.known_bugs)() {
             for line in expected {
@@ -153,42 +150,5 @@ impl Rows {
             self.check.push(Row { flags: check.flags, changes, max_depth, expected });
         }
         Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_mutant_and_every_property_has_its_row() {
-        for model in crate::catalog::ALL.iter().filter(|model| model.has_known_bugs()) {
-            let Rows { check, live } = Rows::of(model).unwrap();
-            for Bug { name, .. } in (model.known_bugs)() {
-                let is_checked = check.iter().any(|row| row.changes.mutants.contains(&name));
-                assert!(is_checked || live.iter().any(|row| row.mutant == name), "{name}");
-            }
-            for property in model.necessary_properties() {
-                let needs = |row: &Row| matches!(row.expected, Expected::FoundOnlyBy(by, _) if by == property);
-                assert!(check.iter().any(needs), "{property}");
-            }
-        }
-    }
-
-    /// A property that finds a bug within some bounds applies within them.
-    #[test]
-    fn no_property_that_finds_a_bug_is_left_out() {
-        for model in crate::catalog::ALL {
-            for Row { flags, changes, expected, .. } in Rows::of(model).unwrap().check {
-                let (Expected::Found(property, _)
-                | Expected::FoundOnlyBy(property, _)
-                | Expected::FoundWithAnother(property, _)) = expected
-                else {
-                    continue;
-                };
-                let left_out = flags.instantiate(&changes).unwrap().subject.left_out;
-                assert!(!left_out.contains(&property), "{property} for {:?}", changes.mutants);
-            }
-        }
     }
 }

@@ -3,7 +3,7 @@
 use std::io::{IsTerminal, Write as _};
 use std::time::{Duration, Instant};
 
-use kraftig_checker::engine::Progress;
+use kraftig_engine::Progress;
 
 use crate::capacity::Capacity;
 use crate::report::{grouped, per_second};

@@ -1,12 +1,12 @@
 //! The report of a check, in all formats.
 
-pub(crate) mod liveness;
+pub mod liveness;
 
 use std::fmt::Write as _;
 use std::ops::Range;
 
-use kraftig_checker::engine::{End, Found, Violation, Walked};
-use kraftig_checker::os::peak_resident_bytes;
+use kraftig_engine::os::peak_resident_bytes;
+use kraftig_engine::{End, Found, Violation, Walked};
 use kraftig_spec::model::Witness;
 use serde_json::{Value, json};
 
@@ -17,35 +17,35 @@ use crate::known_bugs::Bug;
 
 /// Describes what is checked.
 #[derive(Clone, Default)]
-pub(crate) struct Subject {
+pub struct Subject {
     /// The model's name on the command line.
-    pub(crate) name: &'static str,
+    pub name: &'static str,
     /// A description of the model.
-    pub(crate) model: &'static str,
+    pub model: &'static str,
     /// The representation of messages.
-    pub(crate) network: String,
+    pub network: String,
     /// The bounds of the search as text.
-    pub(crate) bounds: String,
+    pub bounds: String,
     /// The bounds as JSON.
-    pub(crate) bounds_json: Value,
+    pub bounds_json: Value,
     /// The injected bugs.
-    pub(crate) mutants: Vec<&'static str>,
+    pub mutants: Vec<&'static str>,
     /// The properties that were omitted, or that do not apply within the bounds.
-    pub(crate) left_out: Vec<&'static str>,
+    pub left_out: Vec<&'static str>,
 }
 
 /// The result of a check in a word and in a sentence.
 #[derive(Clone, Default)]
-pub(crate) struct Verdict {
+pub struct Verdict {
     /// `clean`, `violated`, `partial`, `sampled` or `vacuous`.
-    pub(crate) name: &'static str,
-    pub(crate) sentence: String,
+    pub name: &'static str,
+    pub sentence: String,
     /// The exit status.
-    pub(crate) status: u8,
+    pub status: u8,
 }
 
 impl Verdict {
-    pub(crate) fn new(name: &'static str, sentence: &str, status: u8) -> Self {
+    pub fn new(name: &'static str, sentence: &str, status: u8) -> Self {
         Self { name, sentence: sentence.to_owned(), status }
     }
 
@@ -57,7 +57,7 @@ impl Verdict {
     }
 
     /// Returns the verdict for a search with this memory limit.
-    pub(crate) fn of(model: &dyn AnyModel, found: &Found, memory: usize) -> Self {
+    pub fn of(model: &dyn AnyModel, found: &Found, memory: usize) -> Self {
         let mut witnesses = model.witnesses().into_iter().zip(&found.covered);
         let missing = witnesses.find(|(witness, count)| witness.required && **count == 0);
         match found.end {
@@ -116,7 +116,8 @@ impl Verdict {
     }
 
     /// Restricts the verdict to the properties that were checked.
-    pub(crate) fn without(self, left_out: &[&str]) -> Self {
+    #[must_use]
+    pub fn without(self, left_out: &[&str]) -> Self {
         if left_out.is_empty() || self.name == "violated" {
             return self;
         }
@@ -142,56 +143,56 @@ pub(crate) fn title(violation: &Violation) -> String {
 
 /// The explored model and the results.
 #[derive(Default)]
-pub(crate) struct Report {
+pub struct Report {
     /// The explored model.
-    pub(crate) subject: Subject,
+    pub subject: Subject,
     /// The search engine: `kraftig`, `swarm` or `stateright`.
-    pub(crate) engine: &'static str,
-    pub(crate) verdict: Verdict,
+    pub engine: &'static str,
+    pub verdict: Verdict,
     /// Whether all states were explored.
-    pub(crate) complete: bool,
+    pub complete: bool,
     /// The number of different states, or 0 if states were not compared.
-    pub(crate) unique: u64,
+    pub unique: u64,
     /// The reliability of that number.
-    pub(crate) compared: String,
+    pub compared: String,
     /// The number of computed transitions, plus the initial state.
-    pub(crate) generated: u64,
+    pub generated: u64,
     /// The maximum number of steps from the initial state.
-    pub(crate) depth: usize,
+    pub depth: usize,
     /// The number of new states in each level, starting with the initial state.
-    pub(crate) levels: Vec<u64>,
+    pub levels: Vec<u64>,
     /// The resources used.
-    pub(crate) cost: Cost,
+    pub cost: Cost,
     /// The maximum size of the visited states and their parents in bytes.
-    pub(crate) seen_bytes: u64,
+    pub seen_bytes: u64,
     /// The size of waiting states that were written to a disk, in bytes.
-    pub(crate) spilled: u64,
+    pub spilled: u64,
     /// How often the search was resumed from a checkpoint.
-    pub(crate) resumed: u64,
+    pub resumed: u64,
     /// The details of random walks, if the search consisted of these.
-    pub(crate) sample: Option<Sample>,
+    pub sample: Option<Sample>,
     /// The names of the violated properties.
-    pub(crate) violated: Vec<&'static str>,
+    pub violated: Vec<&'static str>,
     /// The result for each property.
-    pub(crate) properties: Vec<PropertyResult>,
+    pub properties: Vec<PropertyResult>,
     /// Each witness, and how often the search reached it.
-    pub(crate) witnesses: Vec<(Witness, u64)>,
+    pub witnesses: Vec<(Witness, u64)>,
     /// A path to a violation of each violated property.
-    pub(crate) counterexamples: Vec<Counterexample>,
+    pub counterexamples: Vec<Counterexample>,
 }
 
 /// The result for a property.
-pub(crate) struct PropertyResult {
-    pub(crate) name: &'static str,
+pub struct PropertyResult {
+    pub name: &'static str,
     /// `holds`, `holds so far`, `violated` or `left out`.
-    pub(crate) status: &'static str,
+    pub status: &'static str,
     /// The meaning of the property as a sentence.
-    pub(crate) meaning: &'static str,
+    pub meaning: &'static str,
 }
 
 /// The resources that a search used.
 #[derive(Default)]
-pub(crate) struct Cost {
+pub struct Cost {
     /// The duration of all runs of the search, in seconds.
     pub(crate) seconds: f64,
     /// The number of threads.
@@ -208,7 +209,7 @@ impl Cost {
 }
 
 /// The details of random walks.
-pub(crate) struct Sample {
+pub struct Sample {
     /// The seeds. There is one walk for each.
     pub(crate) seeds: Range<u64>,
     /// The number of the share, counted from 1, and the number of shares.
@@ -276,7 +277,7 @@ impl Subject {
 
 /// Replaces `1 epochs, 2 values` by `1 epoch, 2 values`. This is only for the output, because a
 /// checkpoint identifies its search by the original text.
-pub(crate) fn singular(text: &str) -> String {
+pub fn singular(text: &str) -> String {
     let mut before = "";
     let word = |word| {
         let is_one = std::mem::replace(&mut before, word) == "1";
@@ -292,7 +293,7 @@ pub(crate) fn singular(text: &str) -> String {
 }
 
 /// Formats the number of occurrences.
-pub(crate) fn times(count: u64) -> String {
+pub fn times(count: u64) -> String {
     match count {
         0 => "never".to_owned(),
         1 => "once".to_owned(),
@@ -436,7 +437,7 @@ pub(crate) fn per_second(count: u64, seconds: f64) -> u64 {
 }
 
 /// Formats `1234567` as `1,234,567`.
-pub(crate) fn grouped(number: u64) -> String {
+pub fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::new();
     for (index, digit) in digits.chars().enumerate() {
@@ -446,22 +447,4 @@ pub(crate) fn grouped(number: u64) -> String {
         text.push(digit);
     }
     text
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn numbers_are_grouped() {
-        assert_eq!([0, 999, 1000, 1_234_567].map(grouped), ["0", "999", "1,000", "1,234,567"]);
-        assert_eq!([0, 1, 2000].map(times), ["never", "once", "2,000 times"]);
-    }
-
-    #[test]
-    fn one_is_singular() {
-        let text = "3 nodes, 1 epochs, 11 values, 1 crashes; 1 members of 1 ids each, 1 removed";
-        let expected = "3 nodes, 1 epoch, 11 values, 1 crash; 1 member of 1 id each, 1 removed";
-        assert_eq!(singular(text), expected);
-    }
 }

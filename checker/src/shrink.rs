@@ -6,7 +6,7 @@
 
 use std::rc::Rc;
 
-use kraftig_checker::engine::Stop;
+use kraftig_engine::Stop;
 
 use crate::erased::Position;
 
@@ -24,7 +24,7 @@ struct Step {
 
 /// Returns the steps of a path that violates `property`, and is no longer and has no more faults
 /// than the one with these `indices`.
-pub(crate) fn shrink(
+pub fn shrink(
     start: Position,
     indices: &[usize],
     property: &'static str,
@@ -123,31 +123,5 @@ impl Shrinker<'_> {
     fn count_step(&mut self) -> Option<()> {
         self.remaining_steps = self.remaining_steps.checked_sub(1)?;
         self.stop.reason().is_none().then_some(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-
-    use kraftig_checker::engine::Limits;
-
-    use super::*;
-    use crate::catalog::{self, Changes};
-    use crate::erased::AnyModel;
-
-    #[test]
-    fn a_needless_crash_is_removed() {
-        let flags = catalog::named("quorum").flags.parse_line("--epochs 1 --values 0").unwrap();
-        let changes = Changes { mutants: vec!["grants-twice"], without: Vec::new() };
-        let model: Arc<dyn AnyModel> = flags.instantiate(&changes).unwrap().model.into();
-        let violation = model.search(&Limits::of(1), &mut |_| {}).unwrap().violations.remove(0);
-        let (shortest, start) = (model.indices(&violation), Arc::clone(&model).start());
-        // A node times out, and its crash restores the initial state.
-        let after_timeout = start.next().remove(0).next();
-        let crash = after_timeout.iter().position(|it| it.fingerprint == start.fingerprint);
-        let detour = [vec![0, crash.unwrap()], shortest.clone()].concat();
-        let shrunk = shrink(start, &detour, violation.property, &Stop::default());
-        assert_eq!(shrunk.len(), shortest.len());
     }
 }

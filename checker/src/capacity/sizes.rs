@@ -5,7 +5,7 @@
 type Sizes = &'static [(&'static str, u64)];
 
 /// Returns the known searches of a model, for `live` or for `check`.
-pub(super) fn of(model: &str, is_live: bool) -> Sizes {
+pub fn of(model: &str, is_live: bool) -> Sizes {
     if is_live { of_live(model) } else { of_check(model) }
 }
 

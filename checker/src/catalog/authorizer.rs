@@ -1,9 +1,9 @@
 //! The model of the authorizer.
 
 use kraftig_spec::model::authorizer::{ACLS, Authorizer, Bounds};
-use serde_json::json;
 
-use super::{Changes, Flags, Guide, Instance, Model};
+use super::{BoundFlags, Changes, Flags, Guide, Instance, Model};
+use crate::report::Subject;
 
 pub(super) const MODEL: Model = Model {
     name: "authorizer",
@@ -13,23 +13,26 @@ pub(super) const MODEL: Model = Model {
     ..Model::of::<Authorizer, AuthorizerFlags>()
 };
 
-#[derive(clap::Args)]
-struct AuthorizerFlags {
-    /// Maximum number of ACLs at the same time.
-    #[arg(long, value_name = "N", default_value_t = 2)]
-    acls: u8,
+bound_flags! {
+    struct AuthorizerFlags for Bounds {
+        /// Maximum number of ACLs at the same time.
+        #[arg(long, value_name = "N", default_value_t = 2)]
+        acls: u8,
+    }
 }
 
 impl Flags for AuthorizerFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        let Self { acls } = *self;
-        let text = format!("up to {acls} of {ACLS} ACLs, in any order of additions and removals");
-        let subject = MODEL.subject("none", text, json!({ "acls": acls }));
-        changes.instance::<Authorizer>(Bounds { acls }, subject)
+        let bounds =
+            format!("up to {} of {ACLS} ACLs, in any order of additions and removals", self.acls);
+        changes.instance::<Authorizer>(
+            self.bounds(),
+            Subject { bounds, ..self.subject(&MODEL, "none") },
+        )
     }
 
     fn to_line(&self) -> String {
-        format!("--acls {}", self.acls)
+        self.line()
     }
 }
 

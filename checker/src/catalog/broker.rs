@@ -1,12 +1,12 @@
 //! The reduced form of the model of the lifecycle of brokers.
 
 use kraftig_spec::model::broker::{Bounds, BrokerLifecycle, LivenessProperty, Switch, Switches};
-use serde_json::json;
 
-use super::{Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names};
+use super::{
+    BoundFlags, Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names,
+};
 use crate::arguments::variant;
 use crate::commands::crosscheck::Forms;
-use crate::report::Subject;
 
 pub(super) const MODEL: Model = Model {
     name: "broker",
@@ -19,57 +19,38 @@ pub(super) const MODEL: Model = Model {
     ..Model::of::<BrokerLifecycle, BrokerFlags>()
 };
 
-#[derive(clap::Args)]
-struct BrokerFlags {
-    /// Number of brokers, at most 5. Each has a replica of one partition.
-    #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 2)]
-    brokers: u8,
-    /// Additional events; `kraftig-check list` shows all.
-    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
-    with: Vec<Switch>,
-}
-
-impl BrokerFlags {
-    fn bounds(&self) -> Bounds {
-        Bounds { brokers: self.brokers, with: Switches::of(&self.with) }
-    }
-
-    fn subject(&self) -> Subject {
-        let Bounds { brokers, with } = self.bounds();
-        let with: Vec<_> = with.iter().map(Switch::name).collect();
-        let more =
-            if with.is_empty() { String::new() } else { format!(", with {}", with.join(", ")) };
-        let text = format!("{brokers} brokers, any number of starts, stops and crashes{more}");
-        MODEL.subject("direct", text, json!({ "brokers": brokers, "with": with }))
+bound_flags! {
+    struct BrokerFlags for Bounds {
+        /// Number of brokers, at most 5. Each has a replica of one partition.
+        #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 2)]
+        brokers: u8 => "{} brokers, any number of starts, stops and crashes",
+        /// Additional events; `kraftig-check list` shows all.
+        #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
+        with: Vec<Switch> => ", with {list}",
     }
 }
 
 impl Flags for BrokerFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        let subject =
-            self.subject().leave_out_if(self.brokers == 1, &["StopsWithoutLeading", "StopIsSeen"]);
+        let subject = self
+            .subject(&MODEL, "direct")
+            .leave_out_if(self.brokers == 1, &["StopsWithoutLeading", "StopIsSeen"]);
         changes.instance::<BrokerLifecycle>(self.bounds(), subject)
     }
 
     fn to_line(&self) -> String {
-        line(self.bounds())
+        self.line()
     }
 }
 
 impl LiveFlags for BrokerFlags {
     fn instantiate(&self, changes: &Changes) -> Result<LiveInstance, String> {
-        changes.live_instance::<BrokerLifecycle>(self.bounds(), self.subject())
+        changes.live_instance::<BrokerLifecycle>(self.bounds(), self.subject(&MODEL, "direct"))
     }
 
     fn to_line(&self) -> String {
-        line(self.bounds())
+        self.line()
     }
-}
-
-/// Returns the bounds as flags of `check` and `live`.
-fn line(Bounds { brokers, with }: Bounds) -> String {
-    let with = if with == Switches::NONE { String::new() } else { format!(" --with {with}") };
-    format!("--brokers {brokers}{with}")
 }
 
 const fn form(brokers: u8, with: &[Switch], full: &[Switch]) -> Bounds {
@@ -90,7 +71,7 @@ const FORMS: Forms<BrokerLifecycle> = Forms {
             &[form(1, &[Switch::Rival, Switch::Late], &[Switch::Restarts, Switch::Replays])],
         ),
     ],
-    name: line,
+    name: BrokerFlags::line_of,
     strip: |state, bounds| state.node_state(bounds),
 };
 

@@ -1,11 +1,11 @@
 //! The model of compaction, retention and `DeleteRecords`.
 
-use kraftig_spec::model::cleanup::{Bounds, Cleanup, LivenessProperty, Switch, Switches};
-use serde_json::json;
+use kraftig_spec::model::cleanup::{Bounds, Cleanup, LivenessProperty, Switch};
 
-use super::{Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names};
+use super::{
+    BoundFlags, Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names,
+};
 use crate::arguments::variant;
-use crate::report::Subject;
 
 pub(super) const MODEL: Model = Model {
     name: "cleanup",
@@ -17,66 +17,35 @@ pub(super) const MODEL: Model = Model {
     ..Model::of::<Cleanup, CleanupFlags>()
 };
 
-#[derive(clap::Args)]
-struct CleanupFlags {
-    /// Number of brokers, 2 or 3. Each has a replica.
-    #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 3)]
-    brokers: u8,
-    /// `min.insync.replicas`.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    min_insync: u8,
-    /// Number of keys that producers write, 1 or 2.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    keys: u8,
-    /// Maximum number of records and markers after the first record.
-    #[arg(long, value_name = "N", default_value_t = 2)]
-    writes: u8,
-    /// Maximum number of times that a broker becomes absent.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    outages: u8,
-    /// Maximum number of elections while the partition has a leader.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    elections: u8,
-    /// Maximum number of records that one leader appends alone, just before its outage.
-    #[arg(long, value_name = "N", default_value_t = 0)]
-    uncommitted: u8,
-    /// The kinds of events, instead of the default ones; `kraftig-check list` shows all.
-    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
-    #[arg(default_value = "compaction,tombstones,transactions,crashes,replacements")]
-    with: Vec<Switch>,
-}
+const NETWORK: &str = "a fetch and its response are one step";
 
-impl CleanupFlags {
-    fn bounds(&self) -> Bounds {
-        let Self { brokers, min_insync, keys, writes, outages, elections, uncommitted, .. } = *self;
-        let with = Switches::of(&self.with);
-        Bounds { brokers, min_isr: min_insync, keys, writes, outages, elections, uncommitted, with }
-    }
-
-    fn subject(&self) -> Subject {
-        let Bounds { brokers, min_isr, keys, writes, outages, elections, uncommitted, with } =
-            self.bounds();
-        let with: Vec<_> = with.iter().map(Switch::name).collect();
-        let text = format!(
-            "{brokers} brokers, min.insync.replicas={min_isr}, {keys} keys, {writes} writes, \
-             {outages} outages, {elections} elections, {uncommitted} uncommitted records, with {}",
-            with.join(", ")
-        );
-        let bounds = json!({
-            "brokers": brokers, "min_insync": min_isr, "keys": keys, "writes": writes,
-            "outages": outages, "elections": elections, "uncommitted": uncommitted, "with": with,
-        });
-        MODEL.subject("a fetch and its response are one step", text, bounds)
-    }
-
-    /// Returns the bounds as flags of `check` and `live`.
-    fn line(&self) -> String {
-        let Bounds { brokers, min_isr, keys, writes, outages, elections, uncommitted, with } =
-            self.bounds();
-        format!(
-            "--brokers {brokers} --min-insync {min_isr} --keys {keys} --writes {writes} \
-             --outages {outages} --elections {elections} --uncommitted {uncommitted} --with {with}"
-        )
+bound_flags! {
+    struct CleanupFlags for Bounds {
+        /// Number of brokers, 2 or 3. Each has a replica.
+        #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 3)]
+        brokers: u8 => "{} brokers",
+        /// `min.insync.replicas`.
+        #[arg(long = "min-insync", value_name = "N", default_value_t = 1)]
+        min_isr: u8 => ", min.insync.replicas={}",
+        /// Number of keys that producers write, 1 or 2.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        keys: u8 => ", {} keys",
+        /// Maximum number of records and markers after the first record.
+        #[arg(long, value_name = "N", default_value_t = 2)]
+        writes: u8 => ", {} writes",
+        /// Maximum number of times that a broker becomes absent.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        outages: u8 => ", {} outages",
+        /// Maximum number of elections while the partition has a leader.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        elections: u8 => ", {} elections",
+        /// Maximum number of records that one leader appends alone, just before its outage.
+        #[arg(long, value_name = "N", default_value_t = 0)]
+        uncommitted: u8 => ", {} uncommitted records",
+        /// The kinds of events, instead of the default ones; `kraftig-check list` shows all.
+        #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
+        #[arg(default_value = "compaction,tombstones,transactions,crashes,replacements")]
+        with: Vec<Switch> => ", with {list}",
     }
 }
 
@@ -85,7 +54,7 @@ impl Flags for CleanupFlags {
         let bounds = self.bounds();
         let (deletes, expires) = (bounds.has(Switch::Deletions), bounds.has(Switch::Retention));
         let subject = self
-            .subject()
+            .subject(&MODEL, NETWORK)
             .leave_out_if(!bounds.has(Switch::Transactions), &["TransactionsEnd"])
             .leave_out_if(!deletes, &["DeletedStaysDeleted"])
             .leave_out_if(!deletes && !expires, &["OnlyCommittedIsRemoved"])
@@ -100,7 +69,7 @@ impl Flags for CleanupFlags {
 
 impl LiveFlags for CleanupFlags {
     fn instantiate(&self, changes: &Changes) -> Result<LiveInstance, String> {
-        changes.live_instance::<Cleanup>(self.bounds(), self.subject())
+        changes.live_instance::<Cleanup>(self.bounds(), self.subject(&MODEL, NETWORK))
     }
 
     fn to_line(&self) -> String {

@@ -1,9 +1,8 @@
 //! The model of what the producers and consumers of a partition observe.
 
-use kraftig_spec::model::client::{Bounds, Clients, Switch, Switches};
-use serde_json::json;
+use kraftig_spec::model::client::{Bounds, Clients, Switch};
 
-use super::{Changes, Flags, Guide, Instance, Model, names};
+use super::{BoundFlags, Changes, Flags, Guide, Instance, Model, names};
 use crate::arguments::variant;
 
 pub(super) const MODEL: Model = Model {
@@ -15,71 +14,45 @@ pub(super) const MODEL: Model = Model {
     ..Model::of::<Clients, ClientFlags>()
 };
 
-#[derive(clap::Args)]
-struct ClientFlags {
-    /// Number of brokers. Each has a replica.
-    #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 2)]
-    brokers: u8,
-    /// `min.insync.replicas`.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    min_insync: u8,
-    /// Number of records of the idempotent producer.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    records: u8,
-    /// Number of transactions, each of which is committed or aborted.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    transactions: u8,
-    /// Number of elections, including those after the crash of a leader.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    elections: u8,
-    /// Number of crashes.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    crashes: u8,
-    /// Variations; `kraftig-check list` shows all.
-    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
-    with: Vec<Switch>,
-}
+const NETWORK: &str = "direct; a write may arrive at any leader, any number of times";
 
-impl ClientFlags {
-    fn bounds(&self) -> Bounds {
-        let Self { brokers, min_insync, records, transactions, elections, crashes, .. } = *self;
-        let with = Switches::of(&self.with);
-        Bounds { brokers, min_isr: min_insync, records, transactions, elections, crashes, with }
+bound_flags! {
+    struct ClientFlags for Bounds {
+        /// Number of brokers. Each has a replica.
+        #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 2)]
+        brokers: u8 => "{} brokers",
+        /// `min.insync.replicas`.
+        #[arg(long = "min-insync", value_name = "N", default_value_t = 1)]
+        min_isr: u8 => ", min.insync.replicas {}",
+        /// Number of records of the idempotent producer.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        records: u8 => ", {} records",
+        /// Number of transactions, each of which is committed or aborted.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        transactions: u8 => ", {} transactions",
+        /// Number of elections, including those after the crash of a leader.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        elections: u8 => ", {} elections",
+        /// Number of crashes.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        crashes: u8 => ", {} crashes",
+        /// Variations; `kraftig-check list` shows all.
+        #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
+        with: Vec<Switch> => ", with {}",
     }
 }
 
 impl Flags for ClientFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        let bounds = self.bounds();
-        let Bounds { brokers, min_isr, records, transactions, elections, crashes, with } = bounds;
-        let more = if with == Switches::NONE { String::new() } else { format!(", with {with}") };
-        let subject = MODEL.subject(
-            "direct; a write may arrive at any leader, any number of times",
-            format!(
-                "{brokers} brokers, min.insync.replicas {min_isr}, {records} records, \
-                 {transactions} transactions, {elections} elections, {crashes} crashes{more}"
-            ),
-            json!({
-                "brokers": brokers, "min_insync": min_isr, "records": records,
-                "transactions": transactions, "elections": elections, "crashes": crashes,
-                "with": with.iter().map(Switch::name).collect::<Vec<_>>(),
-            }),
-        );
-        let subject = subject.leave_out_if(
-            transactions == 0,
+        let subject = self.subject(&MODEL, NETWORK).leave_out_if(
+            self.transactions == 0,
             &["AcknowledgedMarkerStays", "OnlyCommittedIsReturned", "PassedTransactionHasEnded"],
         );
-        changes.instance::<Clients>(bounds, subject)
+        changes.instance::<Clients>(self.bounds(), subject)
     }
 
     fn to_line(&self) -> String {
-        let Bounds { brokers, min_isr, records, transactions, elections, crashes, with } =
-            self.bounds();
-        let more = if with == Switches::NONE { String::new() } else { format!(" --with {with}") };
-        format!(
-            "--brokers {brokers} --min-insync {min_isr} --records {records} \
-             --transactions {transactions} --elections {elections} --crashes {crashes}{more}"
-        )
+        self.line()
     }
 }
 

@@ -4,10 +4,10 @@ use std::fmt::Write as _;
 
 use kraftig_spec::model::cluster::{Bounds, Cluster, LivenessProperty, Property, Switches};
 use kraftig_spec::model::partition::Faults;
-use serde_json::json;
 
 use super::{
-    Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names, partition,
+    BoundFlags, Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names,
+    partition,
 };
 use crate::report::Subject;
 
@@ -22,43 +22,36 @@ pub(super) const MODEL: Model = Model {
     ..Model::of::<Cluster, ClusterFlags>()
 };
 
-#[derive(clap::Args)]
-struct ClusterFlags {
-    /// Number of brokers. Each has a replica of one partition.
-    #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 2)]
-    brokers: u8,
-    /// Maximum number of records in a log.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    length: u8,
-    /// The data that restarts may lose, as in `check partition`.
-    #[arg(long, value_name = "FAULTS", default_value = "unclean", value_parser = partition::faults)]
-    faults: Faults,
-    /// Number of leader epochs; unlimited by default.
-    #[arg(long, value_name = "N")]
-    epochs: Option<u8>,
+bound_flags! {
+    struct ClusterFlags for Bounds {
+        /// Number of brokers. Each has a replica of one partition.
+        #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 2)]
+        brokers: u8 => "{} brokers",
+        /// Maximum number of records in a log.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        length: u8 => ", logs of {}, any number of starts, stops and crashes",
+        /// The data that restarts may lose, as in `check partition`.
+        #[arg(long, value_name = "FAULTS", default_value = "unclean", value_parser = partition::faults)]
+        faults: Faults,
+        /// Number of leader epochs; unlimited by default.
+        #[arg(long, value_name = "N")]
+        epochs: Option<u8>,
+    }
+    (with: Switches::NONE)
 }
 
 impl ClusterFlags {
-    fn bounds(&self) -> Bounds {
-        let Self { brokers, length, faults, epochs } = *self;
-        Bounds { brokers, length, faults, epochs, with: Switches::NONE }
-    }
-
-    fn subject(&self) -> Subject {
-        let Self { brokers, length, faults, epochs } = *self;
-        let faults_text = partition::describe_faults(faults, epochs);
-        MODEL.subject(
-            "direct",
-            format!("{brokers} brokers, logs of {length}, any number of starts, stops and crashes, {faults_text}"),
-            json!({ "brokers": brokers, "length": length, "faults": faults.name(), "epochs": epochs }),
-        )
+    fn describe(&self) -> Subject {
+        let subject = self.subject(&MODEL, "direct");
+        let faults = partition::describe_faults(self.faults, self.epochs);
+        Subject { bounds: format!("{}, {faults}", subject.bounds), ..subject }
     }
 }
 
 impl Flags for ClusterFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
         let subject = self
-            .subject()
+            .describe()
             .leave_out_if(self.length == 0, partition::PROPERTIES_OF_RECORDS)
             .leave_out_if(self.brokers == 1, &["StopsWithoutLeading", "StoppedHasNoFollowers"]);
         changes.instance::<Cluster>(self.bounds(), subject)
@@ -79,7 +72,7 @@ impl Flags for ClusterFlags {
 
 impl LiveFlags for ClusterFlags {
     fn instantiate(&self, changes: &Changes) -> Result<LiveInstance, String> {
-        changes.live_instance::<Cluster>(self.bounds(), self.subject())
+        changes.live_instance::<Cluster>(self.bounds(), self.describe())
     }
 
     fn to_line(&self) -> String {

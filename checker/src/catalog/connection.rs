@@ -1,9 +1,8 @@
 //! The model of a connection.
 
 use kraftig_spec::model::connection::{Bounds, Connection};
-use serde_json::json;
 
-use super::{Changes, Flags, Guide, Instance, Model};
+use super::{BoundFlags, Changes, Flags, Guide, Instance, Model};
 
 pub(super) const MODEL: Model = Model {
     name: "connection",
@@ -13,29 +12,27 @@ pub(super) const MODEL: Model = Model {
     ..Model::of::<Connection, ConnectionFlags>()
 };
 
-#[derive(clap::Args)]
-struct ConnectionFlags {
-    /// Number of requests that the client sends.
-    #[arg(long, value_name = "N", default_value_t = 4)]
-    requests: u8,
-    /// Maximum number of pending responses.
-    #[arg(long, value_name = "N", default_value_t = 2)]
-    pending: u8,
+bound_flags! {
+    struct ConnectionFlags for Bounds {
+        /// Number of requests that the client sends.
+        #[arg(long, value_name = "N", default_value_t = 4)]
+        requests: u8 => "{} requests",
+        /// Maximum number of pending responses.
+        #[arg(long, value_name = "N", default_value_t = 2)]
+        pending: u8 => ", at most {} pending responses",
+    }
 }
 
 impl Flags for ConnectionFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        let Self { requests, pending } = *self;
-        let text = format!("{requests} requests, at most {pending} pending responses");
-        let bounds = json!({ "requests": requests, "pending": pending });
-        let subject = MODEL.subject("none", text, bounds);
-        let subject =
-            subject.leave_out_if(requests == 1, &["ReadSeesAcknowledged", "CloseFollowsResponses"]);
-        changes.instance::<Connection>(Bounds { requests, pending }, subject)
+        let subject = self
+            .subject(&MODEL, "none")
+            .leave_out_if(self.requests == 1, &["ReadSeesAcknowledged", "CloseFollowsResponses"]);
+        changes.instance::<Connection>(self.bounds(), subject)
     }
 
     fn to_line(&self) -> String {
-        format!("--requests {} --pending {}", self.requests, self.pending)
+        self.line()
     }
 }
 

@@ -1,9 +1,8 @@
 //! The model of a coordinator or the active controller over a replicated log.
 
 use kraftig_spec::model::coordinator::{Bounds, Coordinators};
-use serde_json::json;
 
-use super::{Changes, Flags, Guide, Instance, Model};
+use super::{BoundFlags, Changes, Flags, Guide, Instance, Model};
 
 pub(super) const MODEL: Model = Model {
     name: "coordinator",
@@ -14,37 +13,35 @@ pub(super) const MODEL: Model = Model {
     ..Model::of::<Coordinators, CoordinatorFlags>()
 };
 
-#[derive(clap::Args)]
-struct CoordinatorFlags {
-    /// Number of nodes.
-    #[arg(long, value_name = "N", default_value_t = 2)]
-    nodes: u8,
-    /// Number of elections, including the first.
-    #[arg(long, value_name = "N", default_value_t = 3)]
-    epochs: u8,
-    /// Number of requests.
-    #[arg(long, value_name = "N", default_value_t = 2)]
-    requests: u8,
-    /// Number of faults: restarts, failed appends, and periods without enough replicas.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    faults: u8,
+const NETWORK: &str =
+    "an abstract log; elections, appends and commits are noticed at any later time";
+
+bound_flags! {
+    struct CoordinatorFlags for Bounds {
+        /// Number of nodes.
+        #[arg(long, value_name = "N", default_value_t = 2)]
+        nodes: u8 => "{} nodes",
+        /// Number of elections, including the first.
+        #[arg(long, value_name = "N", default_value_t = 3)]
+        epochs: u8 => ", {} epochs",
+        /// Number of requests.
+        #[arg(long, value_name = "N", default_value_t = 2)]
+        requests: u8 => ", {} requests",
+        /// Number of faults: restarts, failed appends, and periods without enough replicas.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        faults: u8 => ", {} faults",
+    }
 }
 
 impl Flags for CoordinatorFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        let Self { nodes, epochs, requests, faults } = *self;
-        let subject = MODEL.subject(
-            "an abstract log; elections, appends and commits are noticed at any later time",
-            format!("{nodes} nodes, {epochs} epochs, {requests} requests, {faults} faults"),
-            json!({ "nodes": nodes, "epochs": epochs, "requests": requests, "faults": faults }),
-        );
-        let subject = subject.leave_out_if(epochs == 1, &["AcknowledgedSurvives"]);
-        changes.instance::<Coordinators>(Bounds { nodes, epochs, requests, faults }, subject)
+        let subject =
+            self.subject(&MODEL, NETWORK).leave_out_if(self.epochs == 1, &["AcknowledgedSurvives"]);
+        changes.instance::<Coordinators>(self.bounds(), subject)
     }
 
     fn to_line(&self) -> String {
-        let Self { nodes, epochs, requests, faults } = *self;
-        format!("--nodes {nodes} --epochs {epochs} --requests {requests} --faults {faults}")
+        self.line()
     }
 }
 

@@ -1,9 +1,8 @@
 //! The model of cordoned log directories and feature levels.
 
 use kraftig_spec::model::levels::{Bounds, Levels};
-use serde_json::json;
 
-use super::{Changes, Flags, Guide, Instance, Model};
+use super::{BoundFlags, Changes, Flags, Guide, Instance, Model};
 
 pub(super) const MODEL: Model = Model {
     name: "levels",
@@ -13,30 +12,26 @@ pub(super) const MODEL: Model = Model {
     ..Model::of::<Levels, LevelsFlags>()
 };
 
-#[derive(clap::Args)]
-struct LevelsFlags {
-    /// Number of log directories of the broker that can be cordoned.
-    #[arg(long, value_name = "N", default_value_t = 2)]
-    directories: u8,
-    /// Number of controllers. 2: also one that stops, and starts with another release.
-    #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 1)]
-    controllers: u8,
+bound_flags! {
+    struct LevelsFlags for Bounds {
+        /// Number of log directories of the broker that can be cordoned.
+        #[arg(long, value_name = "N", default_value_t = 2)]
+        directories: u8 => "{} log dirs",
+        /// Number of controllers. 2: also one that stops, and starts with another release.
+        #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 1)]
+        controllers: u8 => ", {} controllers, any number of restarts and topics",
+    }
 }
 
 impl Flags for LevelsFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        let Self { directories, controllers } = *self;
-        let text = format!(
-            "{directories} log dirs, {controllers} controllers, any number of restarts and topics"
-        );
-        let bounds = json!({ "directories": directories, "controllers": controllers });
-        let subject = MODEL.subject("none", text, bounds);
-        let subject = subject.leave_out_if(controllers == 1, &["LevelIsSupported"]);
-        changes.instance::<Levels>(Bounds { directories, controllers }, subject)
+        let subject =
+            self.subject(&MODEL, "none").leave_out_if(self.controllers == 1, &["LevelIsSupported"]);
+        changes.instance::<Levels>(self.bounds(), subject)
     }
 
     fn to_line(&self) -> String {
-        format!("--directories {} --controllers {}", self.directories, self.controllers)
+        self.line()
     }
 }
 

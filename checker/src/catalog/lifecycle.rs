@@ -6,11 +6,14 @@ use kraftig_spec::model::lifecycle::{
 };
 use serde_json::json;
 
-use super::{Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, broker, names};
+use super::{
+    BoundFlags, Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, broker,
+    names,
+};
 use crate::arguments::variant;
 use crate::commands::crosscheck::{Comparison, CrosscheckArgs, Rows, reach_with_verdict};
 use crate::commands::print;
-use crate::report::{Subject, grouped};
+use crate::report::grouped;
 
 pub(super) const MODEL: Model = Model {
     name: "lifecycle",
@@ -25,42 +28,25 @@ pub(super) const MODEL: Model = Model {
     ..Model::of::<Lifecycle, LifecycleFlags>()
 };
 
-#[derive(clap::Args)]
-struct LifecycleFlags {
-    /// Number of brokers, at most 5. Each has a replica of one partition.
-    #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 2)]
-    brokers: u8,
-    /// Maximum number of signals to stop.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    stops: u8,
-    /// Maximum number of processes that start after another one has ended.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    starts: u8,
-    /// Maximum number of faults: crashes, power losses, failovers, timeouts, and lost or late
-    /// messages.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    faults: u8,
-    /// Additional events; `kraftig-check list` shows all. With `offline`, no broker has started.
-    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
-    with: Vec<Switch>,
-}
-
-impl LifecycleFlags {
-    fn bounds(&self) -> Bounds {
-        let Self { brokers, stops, starts, faults, .. } = *self;
-        Bounds { brokers, stops, starts, faults, with: Switches::of(&self.with) }
-    }
-
-    fn subject(&self) -> Subject {
-        let Bounds { brokers, stops, starts, faults, with } = self.bounds();
-        let with: Vec<_> = with.iter().map(Switch::name).collect();
-        let more =
-            if with.is_empty() { String::new() } else { format!(", with {}", with.join(", ")) };
-        MODEL.subject(
-            "slots",
-            format!("{brokers} brokers, {stops} stops, {starts} starts, {faults} faults{more}"),
-            json!({ "brokers": brokers, "stops": stops, "starts": starts, "faults": faults, "with": with }),
-        )
+bound_flags! {
+    struct LifecycleFlags for Bounds {
+        /// Number of brokers, at most 5. Each has a replica of one partition.
+        #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 2)]
+        brokers: u8 => "{} brokers",
+        /// Maximum number of signals to stop.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        stops: u8 => ", {} stops",
+        /// Maximum number of processes that start after another one has ended.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        starts: u8 => ", {} starts",
+        /// Maximum number of faults: crashes, power losses, failovers, timeouts, and lost or late
+        /// messages.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        faults: u8 => ", {} faults",
+        /// Additional events; `kraftig-check list` shows all. With `offline`, no broker has
+        /// started.
+        #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
+        with: Vec<Switch> => ", with {list}",
     }
 }
 
@@ -72,7 +58,7 @@ impl Flags for LifecycleFlags {
         let starts = restarts || bounds.with.has(Switch::Offline);
         let replaces = restarts || bounds.with.has(Switch::Unregister);
         let subject = self
-            .subject()
+            .subject(&MODEL, "slots")
             .leave_out_if(!has_fault(Switch::SelfFencing), &["ExpiredServesNoClients"])
             .leave_out_if(!has_fault(Switch::Contradictions), &["ContradictedIsSilent"])
             .leave_out_if(!starts, &["ServesAfterUnfencing"])
@@ -89,24 +75,18 @@ impl Flags for LifecycleFlags {
     }
 
     fn to_line(&self) -> String {
-        line(self.bounds())
+        self.line()
     }
 }
 
 impl LiveFlags for LifecycleFlags {
     fn instantiate(&self, changes: &Changes) -> Result<LiveInstance, String> {
-        changes.live_instance::<Lifecycle>(self.bounds(), self.subject())
+        changes.live_instance::<Lifecycle>(self.bounds(), self.subject(&MODEL, "slots"))
     }
 
     fn to_line(&self) -> String {
-        line(self.bounds())
+        self.line()
     }
-}
-
-/// Returns the bounds as flags of `check` and `live`.
-fn line(Bounds { brokers, stops, starts, faults, with }: Bounds) -> String {
-    let with = if with == Switches::NONE { String::new() } else { format!(" --with {with}") };
-    format!("--brokers {brokers} --stops {stops} --starts {starts} --faults {faults}{with}")
 }
 
 const fn row(brokers: u8, stops: u8, starts: u8, faults: u8, with: &[Switch]) -> Bounds {
@@ -143,7 +123,8 @@ fn crosscheck(changes: &Changes, args: &CrosscheckArgs) -> Result<Comparison, St
             (_, []) => format!("DIFFERS: {more} that the reduced form lacks"),
             _ => format!("DIFFERS: only this form violates {}", missed.join(", ")),
         };
-        let (form, nodes, covering) = (line(bounds), full.nodes.len(), reduced.nodes.len());
+        let (form, nodes, covering) =
+            (LifecycleFlags::line_of(bounds), full.nodes.len(), reduced.nodes.len());
         let states = grouped(full.states);
         print(&format!("{form:<70} {states:>10} {nodes:>12} {covering:>8}  {outcome}\n"))?;
         comparison.differences += usize::from(more + missed.len() > 0);

@@ -5,6 +5,9 @@
 //! example, and `broker.rs` also has liveness properties and full forms. Nothing else is needed for
 //! `check`, `explore`, `mutants` and `list`. See `docs/checking/try-your-own-change.md`.
 
+#[macro_use]
+mod bound_flags;
+
 mod authorizer;
 mod broker;
 mod cleanup;
@@ -37,6 +40,7 @@ use crate::commands::crosscheck::Crosscheck;
 use crate::erased::{AnyModel, LivenessCheck, liveness_check};
 use crate::known_bugs::Bug;
 use crate::report::Subject;
+use bound_flags::BoundFlags;
 
 /// Returns the row of a model that has no bounds: `without_flags!(name, about, type)`.
 #[allow(unused_macros, reason = "a new model begins without bounds, as in the tutorial")]
@@ -57,7 +61,7 @@ macro_rules! without_flags {
 }
 
 /// All models, in the order of `list` and `--help`.
-pub(crate) static ALL: &[Model] = &[
+pub static ALL: &[Model] = &[
     quorum::MODEL,
     quorum::accidents::MODEL,
     group::MODEL,
@@ -85,35 +89,35 @@ pub(crate) static ALL: &[Model] = &[
 ];
 
 /// A row of the table: everything about a model that does not depend on its flags.
-pub(crate) struct Model {
+pub struct Model {
     /// The name on the command line.
-    pub(crate) name: &'static str,
+    pub name: &'static str,
     /// The line in `list` and `--help`.
     pub(crate) about: &'static str,
     /// The first line of a report.
     title: &'static str,
     pub(crate) guide: Guide,
-    pub(crate) flags: Parser<dyn Flags>,
+    pub flags: Parser<dyn Flags>,
     /// The values of `--with`.
-    pub(crate) switches: Names,
+    pub switches: Names,
     /// The values of `--without`.
     pub(crate) properties: Names,
     /// Properties that only detect bugs earlier: without them, other properties detect each bug a
     /// few steps later.
     early_properties: Names,
-    pub(crate) known_bugs: fn() -> Vec<Bug>,
+    pub known_bugs: fn() -> Vec<Bug>,
     /// The heading for [`Flags::to_cell`].
     pub(crate) bounds_heading: &'static str,
     /// Whether encoded states are valid in another run, which checkpoints require.
     pub(crate) has_stable_encoding: bool,
     /// Whether `link` can follow its paths with the formulas of a proof.
     pub(crate) has_link: bool,
-    pub(crate) live: Option<Live>,
+    pub live: Option<Live>,
     pub(crate) crosscheck: Option<Crosscheck>,
 }
 
 /// The flags of a model for `check` and `explore`.
-pub(crate) trait Flags {
+pub trait Flags {
     /// Creates the model within these bounds.
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String>;
     /// Formats the flags for the command lines of known bugs. A model without known bugs needs
@@ -128,9 +132,9 @@ pub(crate) trait Flags {
 }
 
 /// The part of a row for `live`.
-pub(crate) struct Live {
-    pub(crate) flags: Parser<dyn LiveFlags>,
-    pub(crate) properties: Names,
+pub struct Live {
+    pub flags: Parser<dyn LiveFlags>,
+    pub properties: Names,
     /// The flags that are accepted together with `--mutants`, where they have no effect.
     pub(crate) ignored_with_mutants: &'static [&'static str],
     /// The properties whose goal is pending only if they are violated.
@@ -138,7 +142,7 @@ pub(crate) struct Live {
 }
 
 /// The flags of a model for `live`.
-pub(crate) trait LiveFlags {
+pub trait LiveFlags {
     /// Creates the model within these bounds.
     fn instantiate(&self, changes: &Changes) -> Result<LiveInstance, String>;
     /// Formats the flags for the command lines of known bugs. Empty if all of these have the
@@ -161,14 +165,14 @@ pub(crate) struct Guide {
 }
 
 /// The functions of [`Args`] for the flags of a model.
-pub(crate) struct Parser<F: ?Sized> {
-    pub(crate) add_to: fn(Command) -> Command,
+pub struct Parser<F: ?Sized> {
+    pub add_to: fn(Command) -> Command,
     pub(crate) parse: fn(&ArgMatches) -> Result<Box<F>, clap::Error>,
 }
 
 impl<F: ?Sized> Parser<F> {
     /// Parses flags such as `--brokers 1`.
-    pub(crate) fn parse_line(&self, flags: &str) -> Result<Box<F>, String> {
+    pub fn parse_line(&self, flags: &str) -> Result<Box<F>, String> {
         let command = (self.add_to)(Command::new("flags")).no_binary_name(true);
         let matches = command.try_get_matches_from(flags.split_whitespace());
         matches.and_then(|matches| (self.parse)(&matches)).map_err(|error| error.to_string())
@@ -179,25 +183,25 @@ type Names = fn() -> Vec<&'static str>;
 
 /// The names of known bugs to inject, and of properties to omit.
 #[derive(Default)]
-pub(crate) struct Changes {
-    pub(crate) mutants: Vec<&'static str>,
-    pub(crate) without: Vec<&'static str>,
+pub struct Changes {
+    pub mutants: Vec<&'static str>,
+    pub without: Vec<&'static str>,
 }
 
 /// A model within bounds, and its description.
-pub(crate) struct Instance {
-    pub(crate) subject: Subject,
-    pub(crate) model: Box<dyn AnyModel>,
+pub struct Instance {
+    pub subject: Subject,
+    pub model: Box<dyn AnyModel>,
 }
 
 /// A model with liveness properties within bounds, and its description.
-pub(crate) struct LiveInstance {
+pub struct LiveInstance {
     pub(crate) subject: Subject,
     pub(crate) check: LivenessCheck,
 }
 
 /// Returns the model with a name that the command line has accepted.
-pub(crate) fn named(name: &str) -> &'static Model {
+pub fn named(name: &str) -> &'static Model {
     ALL.iter().find(|model| model.name == name).expect("the name is in the table")
 }
 
@@ -249,16 +253,16 @@ impl Model {
     }
 
     /// Creates the model for flags such as `--brokers 1`.
-    pub(crate) fn with_flags(&self, flags: &str) -> Result<Instance, String> {
+    pub fn with_flags(&self, flags: &str) -> Result<Instance, String> {
         self.flags.parse_line(flags)?.instantiate(&Changes::default())
     }
 
-    pub(crate) fn has_known_bugs(&self) -> bool {
+    pub fn has_known_bugs(&self) -> bool {
         !(self.known_bugs)().is_empty()
     }
 
     /// Returns the properties for each of which a known bug must show that it is necessary.
-    pub(crate) fn necessary_properties(&self) -> Vec<&'static str> {
+    pub fn necessary_properties(&self) -> Vec<&'static str> {
         let early = (self.early_properties)();
         (self.properties)().into_iter().filter(|name| !early.contains(name)).collect()
     }

@@ -1,10 +1,8 @@
 //! The model of moves between log directories.
 
 use kraftig_spec::model::moves::{Bounds, LivenessProperty, Moves};
-use serde_json::json;
 
-use super::{Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model};
-use crate::report::Subject;
+use super::{BoundFlags, Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model};
 
 pub(super) const MODEL: Model = Model {
     name: "moves",
@@ -15,46 +13,26 @@ pub(super) const MODEL: Model = Model {
     ..Model::of::<Moves, MoveFlags>()
 };
 
-#[derive(clap::Args)]
-struct MoveFlags {
-    /// Maximum number of appends, and of truncations.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    writes: u8,
-    /// Maximum number of requested moves.
-    #[arg(long, value_name = "N", default_value_t = 2)]
-    moves: u8,
-    /// Maximum number of shutdowns, crashes and power losses.
-    #[arg(long, value_name = "N", default_value_t = 2)]
-    stops: u8,
-    /// Maximum number of failures of a directory.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    failures: u8,
-}
-
-impl MoveFlags {
-    fn bounds(&self) -> Bounds {
-        let Self { writes, moves, stops, failures } = *self;
-        Bounds { writes, moves, stops, failures }
-    }
-
-    fn subject(&self) -> Subject {
-        let Self { writes, moves, stops, failures } = *self;
-        let text = format!("{writes} writes, {moves} moves, {stops} stops, {failures} failures");
-        let bounds =
-            json!({ "writes": writes, "moves": moves, "stops": stops, "failures": failures });
-        MODEL.subject("none", text, bounds)
-    }
-
-    /// Returns the bounds as flags of `check` and `live`.
-    fn line(&self) -> String {
-        let Self { writes, moves, stops, failures } = *self;
-        format!("--writes {writes} --moves {moves} --stops {stops} --failures {failures}")
+bound_flags! {
+    struct MoveFlags for Bounds {
+        /// Maximum number of appends, and of truncations.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        writes: u8 => "{} writes",
+        /// Maximum number of requested moves.
+        #[arg(long, value_name = "N", default_value_t = 2)]
+        moves: u8 => ", {} moves",
+        /// Maximum number of shutdowns, crashes and power losses.
+        #[arg(long, value_name = "N", default_value_t = 2)]
+        stops: u8 => ", {} stops",
+        /// Maximum number of failures of a directory.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        failures: u8 => ", {} failures",
     }
 }
 
 impl Flags for MoveFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        changes.instance::<Moves>(self.bounds(), self.subject())
+        changes.instance::<Moves>(self.bounds(), self.subject(&MODEL, "none"))
     }
 
     fn to_line(&self) -> String {
@@ -64,7 +42,7 @@ impl Flags for MoveFlags {
 
 impl LiveFlags for MoveFlags {
     fn instantiate(&self, changes: &Changes) -> Result<LiveInstance, String> {
-        changes.live_instance::<Moves>(self.bounds(), self.subject())
+        changes.live_instance::<Moves>(self.bounds(), self.subject(&MODEL, "none"))
     }
 
     fn to_line(&self) -> String {

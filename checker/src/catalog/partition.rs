@@ -7,9 +7,10 @@ use kraftig_spec::model::partition::{
 };
 use kraftig_spec::partition::mutant::Mutant;
 use kraftig_spec::partition::properties::Property;
-use serde_json::json;
 
-use super::{Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names};
+use super::{
+    BoundFlags, Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names,
+};
 use crate::arguments::variant;
 use crate::commands::crosscheck::Forms;
 use crate::known_bugs::Bug;
@@ -52,33 +53,34 @@ pub(super) const PROPERTIES_OF_RECORDS: &[&str] = &[
     "ReadersKeepTheirPlace",
 ];
 
-#[derive(clap::Args)]
-struct PartitionFlags {
-    /// Number of brokers. Each has a replica.
-    #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 3)]
-    brokers: u8,
-    /// Maximum number of records in a log.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    length: u8,
-    /// `min.insync.replicas`. With one broker, the default is 1.
-    #[arg(
-        long,
-        value_name = "N",
-        default_value_t = 2,
-        default_value_if("brokers", "1", Some("1"))
-    )]
-    min_insync: u8,
-    /// The data that restarts may lose: nothing (kills); records, while fewer than
-    /// min.insync.replicas brokers were killed or lost power (unclean); records of fewer brokers
-    /// than that, with any number of kills (lossy); or any records (any).
-    #[arg(long, value_name = "FAULTS", default_value = "unclean", value_parser = faults)]
-    faults: Faults,
-    /// Additional events and variations; `kraftig-check list` shows all.
-    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
-    with: Vec<Switch>,
-    /// Number of leader epochs; unlimited by default.
-    #[arg(long, value_name = "N")]
-    epochs: Option<u8>,
+bound_flags! {
+    struct PartitionFlags for Bounds {
+        /// Number of brokers. Each has a replica.
+        #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 3)]
+        brokers: u8 => "{} brokers",
+        /// Maximum number of records in a log.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        length: u8 => ", logs of {}",
+        /// `min.insync.replicas`. With one broker, the default is 1.
+        #[arg(
+            long = "min-insync",
+            value_name = "N",
+            default_value_t = 2,
+            default_value_if("brokers", "1", Some("1"))
+        )]
+        min_isr: u8 => ", min.insync.replicas {}",
+        /// The data that restarts may lose: nothing (kills); records, while fewer than
+        /// min.insync.replicas brokers were killed or lost power (unclean); records of fewer
+        /// brokers than that, with any number of kills (lossy); or any records (any).
+        #[arg(long, value_name = "FAULTS", default_value = "unclean", value_parser = faults)]
+        faults: Faults,
+        /// Additional events and variations; `kraftig-check list` shows all.
+        #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
+        with: Vec<Switch>,
+        /// Number of leader epochs; unlimited by default.
+        #[arg(long, value_name = "N")]
+        epochs: Option<u8>,
+    }
 }
 
 pub(super) fn faults(name: &str) -> Result<Faults, String> {
@@ -89,25 +91,12 @@ pub(super) fn faults(name: &str) -> Result<Faults, String> {
 }
 
 impl PartitionFlags {
-    fn bounds(&self) -> Bounds {
-        let Self { brokers, length, min_insync, faults, epochs, .. } = *self;
-        let with = Switches::of(&self.with);
-        Bounds { brokers, length, min_isr: min_insync, faults, with, epochs }
-    }
-
-    fn subject(&self) -> Subject {
-        let Bounds { brokers, length, min_isr, faults, with, epochs } = self.bounds();
-        let faults_text = describe_faults(faults, epochs);
+    fn describe(&self) -> Subject {
+        let Bounds { length, faults, with, epochs, .. } = self.bounds();
         let more = if with == Switches::NONE { String::new() } else { format!(", with {with}") };
-        let subject = MODEL.subject(
-            "direct",
-            format!("{brokers} brokers, logs of {length}, min.insync.replicas {min_isr}, {faults_text}{more}"),
-            json!({
-                "brokers": brokers, "length": length, "min_insync": min_isr, "faults": faults.name(), "epochs": epochs,
-                "with": with.iter().map(Switch::name).collect::<Vec<_>>(),
-            }),
-        );
-        subject
+        let subject = self.subject(&MODEL, "direct");
+        let bounds = format!("{}, {}{more}", subject.bounds, describe_faults(faults, epochs));
+        Subject { bounds, ..subject }
             .leave_out_if(with.has(Switch::NoElr), &["FencedNotInIsr", "ElrOnlyBelowMinIsr"])
             .leave_out_if(length == 0, PROPERTIES_OF_RECORDS)
     }
@@ -126,7 +115,7 @@ pub(super) fn describe_faults(faults: Faults, epochs: Option<u8>) -> String {
 
 impl Flags for PartitionFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        changes.instance::<Replicas>(self.bounds(), self.subject())
+        changes.instance::<Replicas>(self.bounds(), self.describe())
     }
 
     fn to_line(&self) -> String {
@@ -151,7 +140,7 @@ impl Flags for PartitionFlags {
 
 impl LiveFlags for PartitionFlags {
     fn instantiate(&self, changes: &Changes) -> Result<LiveInstance, String> {
-        changes.live_instance::<Replicas>(self.bounds(), self.subject())
+        changes.live_instance::<Replicas>(self.bounds(), self.describe())
     }
 }
 

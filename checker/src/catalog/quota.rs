@@ -2,9 +2,8 @@
 
 use kraftig_spec::model::quota::{Bounds, Quotas};
 use kraftig_spec::quota::properties::Property;
-use serde_json::json;
 
-use super::{Changes, Flags, Guide, Instance, Model, names};
+use super::{BoundFlags, Changes, Flags, Guide, Instance, Model, names};
 
 pub(super) const MODEL: Model = Model {
     name: "quota",
@@ -15,25 +14,21 @@ pub(super) const MODEL: Model = Model {
     ..Model::of::<Quotas, QuotaFlags>()
 };
 
-#[derive(clap::Args)]
-struct QuotaFlags {
-    /// Number of connections that share the limit.
-    #[arg(long, value_name = "N", default_value_t = 2)]
-    connections: u8,
+bound_flags! {
+    struct QuotaFlags for Bounds {
+        /// Number of connections that share the limit.
+        #[arg(long, value_name = "N", default_value_t = 2)]
+        connections: u8 => "{} connections, any number of requests, a limit that is lowered once",
+    }
 }
 
 impl Flags for QuotaFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        let Self { connections } = *self;
-        let text = format!(
-            "{connections} connections, any number of requests, a limit that is lowered once"
-        );
-        let subject = MODEL.subject("none", text, json!({ "connections": connections }));
-        changes.instance::<Quotas>(Bounds { connections }, subject)
+        changes.instance::<Quotas>(self.bounds(), self.subject(&MODEL, "none"))
     }
 
     fn to_line(&self) -> String {
-        format!("--connections {}", self.connections)
+        self.line()
     }
 }
 

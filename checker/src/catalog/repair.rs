@@ -1,11 +1,11 @@
 //! The model of damaged replicas.
 
-use kraftig_spec::model::repair::{Bounds, LivenessProperty, Repairs, Switch, Switches};
-use serde_json::json;
+use kraftig_spec::model::repair::{Bounds, LivenessProperty, Repairs, Switch};
 
-use super::{Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names};
+use super::{
+    BoundFlags, Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names,
+};
 use crate::arguments::variant;
-use crate::report::Subject;
 
 pub(super) const MODEL: Model = Model {
     name: "repair",
@@ -17,58 +17,29 @@ pub(super) const MODEL: Model = Model {
     ..Model::of::<Repairs, RepairFlags>()
 };
 
-#[derive(clap::Args)]
-struct RepairFlags {
-    /// Number of brokers, 2 or 3. Each has a replica.
-    #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 3)]
-    brokers: u8,
-    /// `min.insync.replicas`.
-    #[arg(long, value_name = "N", default_value_t = 2)]
-    min_insync: u8,
-    /// Maximum number of records after the first two.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    writes: u8,
-    /// Maximum number of shutdowns, crashes and power losses.
-    #[arg(long, value_name = "N", default_value_t = 2)]
-    stops: u8,
-    /// Maximum number of flips, removals, cuts and power losses.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    damages: u8,
-    /// The kinds of events, instead of the default ones; `kraftig-check list` shows all.
-    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
-    #[arg(default_value = "flips,removals,cuts,crashes")]
-    with: Vec<Switch>,
-}
+const NETWORK: &str = "a fetch and its response are one step";
 
-impl RepairFlags {
-    fn bounds(&self) -> Bounds {
-        let Self { brokers, min_insync, writes, stops, damages, .. } = *self;
-        let with = Switches::of(&self.with);
-        Bounds { brokers, min_isr: min_insync, writes, stops, damages, with }
-    }
-
-    fn subject(&self) -> Subject {
-        let Bounds { brokers, min_isr, writes, stops, damages, with } = self.bounds();
-        let with: Vec<_> = with.iter().map(Switch::name).collect();
-        let text = format!(
-            "{brokers} brokers, min.insync.replicas={min_isr}, {writes} writes, {stops} stops, \
-             {damages} damages, with {}",
-            with.join(", ")
-        );
-        let bounds = json!({
-            "brokers": brokers, "min_insync": min_isr, "writes": writes, "stops": stops,
-            "damages": damages, "with": with,
-        });
-        MODEL.subject("a fetch and its response are one step", text, bounds)
-    }
-
-    /// Returns the bounds as flags of `check` and `live`.
-    fn line(&self) -> String {
-        let Bounds { brokers, min_isr, writes, stops, damages, with } = self.bounds();
-        format!(
-            "--brokers {brokers} --min-insync {min_isr} --writes {writes} --stops {stops} \
-             --damages {damages} --with {with}"
-        )
+bound_flags! {
+    struct RepairFlags for Bounds {
+        /// Number of brokers, 2 or 3. Each has a replica.
+        #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 3)]
+        brokers: u8 => "{} brokers",
+        /// `min.insync.replicas`.
+        #[arg(long = "min-insync", value_name = "N", default_value_t = 2)]
+        min_isr: u8 => ", min.insync.replicas={}",
+        /// Maximum number of records after the first two.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        writes: u8 => ", {} writes",
+        /// Maximum number of shutdowns, crashes and power losses.
+        #[arg(long, value_name = "N", default_value_t = 2)]
+        stops: u8 => ", {} stops",
+        /// Maximum number of flips, removals, cuts and power losses.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        damages: u8 => ", {} damages",
+        /// The kinds of events, instead of the default ones; `kraftig-check list` shows all.
+        #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
+        #[arg(default_value = "flips,removals,cuts,crashes")]
+        with: Vec<Switch> => ", with {list}",
     }
 }
 
@@ -76,7 +47,7 @@ impl Flags for RepairFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
         let bounds = self.bounds();
         let subject = self
-            .subject()
+            .subject(&MODEL, NETWORK)
             .leave_out_if(!bounds.can_have_holes(), &["ReadsAreRight"])
             .leave_out_if(!bounds.has(Switch::Compaction), &["ReadersAgree"]);
         changes.instance::<Repairs>(bounds, subject)
@@ -89,7 +60,7 @@ impl Flags for RepairFlags {
 
 impl LiveFlags for RepairFlags {
     fn instantiate(&self, changes: &Changes) -> Result<LiveInstance, String> {
-        changes.live_instance::<Repairs>(self.bounds(), self.subject())
+        changes.live_instance::<Repairs>(self.bounds(), self.subject(&MODEL, NETWORK))
     }
 
     fn to_line(&self) -> String {

@@ -2,9 +2,8 @@
 
 use kraftig_spec::model::sasl::{Authentication, Bounds};
 use kraftig_spec::sasl::properties::Property;
-use serde_json::json;
 
-use super::{Changes, Flags, Guide, Instance, Model, names};
+use super::{BoundFlags, Changes, Flags, Guide, Instance, Model, names};
 
 pub(super) const MODEL: Model = Model {
     name: "sasl",
@@ -15,38 +14,31 @@ pub(super) const MODEL: Model = Model {
     ..Model::of::<Authentication, SaslFlags>()
 };
 
-#[derive(clap::Args)]
-struct SaslFlags {
-    /// Number of connections. 1: that of a client. 2: also that of an attacker.
-    #[arg(long, value_name = "N", default_value_t = 2)]
-    connections: u8,
-    /// Number of seconds that pass.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    seconds: u8,
-    /// Maximum number of authentications by SCRAM, on all connections together.
-    #[arg(long, value_name = "N", default_value_t = 2)]
-    exchanges: u8,
+bound_flags! {
+    struct SaslFlags for Bounds {
+        /// Number of connections. 1: that of a client. 2: also that of an attacker.
+        #[arg(long, value_name = "N", default_value_t = 2)]
+        connections: u8 => "{} connections",
+        /// Number of seconds that pass.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        seconds: u8 => ", {} seconds",
+        /// Maximum number of authentications by SCRAM, on all connections together.
+        #[arg(long, value_name = "N", default_value_t = 2)]
+        exchanges: u8 => ", {} authentications by SCRAM",
+    }
 }
 
 impl Flags for SaslFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        let Self { connections, seconds, exchanges } = *self;
-        let subject = MODEL.subject(
-            "an attacker repeats what it has seen",
-            format!(
-                "{connections} connections, {seconds} seconds, {exchanges} authentications by SCRAM"
-            ),
-            json!({ "connections": connections, "seconds": seconds, "exchanges": exchanges }),
-        );
-        let subject = subject
-            .leave_out_if(seconds == 0, &["ExpiredServesNothing"])
-            .leave_out_if(connections == 1, &["ServerIsProved"]);
-        changes.instance::<Authentication>(Bounds { connections, seconds, exchanges }, subject)
+        let subject = self
+            .subject(&MODEL, "an attacker repeats what it has seen")
+            .leave_out_if(self.seconds == 0, &["ExpiredServesNothing"])
+            .leave_out_if(self.connections == 1, &["ServerIsProved"]);
+        changes.instance::<Authentication>(self.bounds(), subject)
     }
 
     fn to_line(&self) -> String {
-        let Self { connections, seconds, exchanges } = self;
-        format!("--connections {connections} --seconds {seconds} --exchanges {exchanges}")
+        self.line()
     }
 }
 

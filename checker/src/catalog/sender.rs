@@ -1,9 +1,8 @@
 //! The model of a producer's retries.
 
 use kraftig_spec::model::sender::{Bounds, Senders};
-use serde_json::json;
 
-use super::{Changes, Flags, Guide, Instance, Model};
+use super::{BoundFlags, Changes, Flags, Guide, Instance, Model};
 
 pub(super) const MODEL: Model = Model {
     name: "sender",
@@ -13,40 +12,37 @@ pub(super) const MODEL: Model = Model {
     ..Model::of::<Senders, SenderFlags>()
 };
 
-#[derive(clap::Args)]
-struct SenderFlags {
-    /// Number of records, in batches of one or two.
-    #[arg(long, value_name = "N", default_value_t = 4)]
-    records: u8,
-    /// Number of faults: failed, lost and late requests, expired batches, changes of the leader's
-    /// log or limit.
-    #[arg(long, value_name = "N", default_value_t = 3)]
-    faults: u8,
-    /// The producer's `retries`.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    retries: u8,
-    /// The records belong to one transaction, so the producer cannot start a new epoch.
-    #[arg(long)]
-    transactional: bool,
+const NETWORK: &str = "requests and responses in any order; failed, lost and late ones are faults";
+
+bound_flags! {
+    struct SenderFlags for Bounds {
+        /// Number of records, in batches of one or two.
+        #[arg(long, value_name = "N", default_value_t = 4)]
+        records: u8 => "{} records",
+        /// Number of faults: failed, lost and late requests, expired batches, changes of the
+        /// leader's log or limit.
+        #[arg(long, value_name = "N", default_value_t = 3)]
+        faults: u8 => ", {} faults",
+        /// The producer's `retries`.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        retries: u8 => ", retries={}",
+        /// The records belong to one transaction, so the producer cannot start a new epoch.
+        #[arg(long = "transactional")]
+        is_transactional: bool,
+    }
 }
 
 impl Flags for SenderFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        let Self { records, faults, retries, transactional: is_transactional } = *self;
-        let kind = if is_transactional { "a transactional" } else { "an idempotent" };
-        let subject = MODEL.subject(
-            "requests and responses in any order; failed, lost and late ones are faults",
-            format!("{kind} producer, one partition, {records} records, {faults} faults, retries={retries}"),
-            json!({ "records": records, "faults": faults, "retries": retries, "transactional": is_transactional }),
-        );
-        let subject = subject.leave_out_if(records == 1, &["WrittenInOrder"]);
-        changes.instance::<Senders>(Bounds { records, faults, retries, is_transactional }, subject)
+        let kind = if self.is_transactional { "a transactional" } else { "an idempotent" };
+        let mut subject =
+            self.subject(&MODEL, NETWORK).leave_out_if(self.records == 1, &["WrittenInOrder"]);
+        subject.bounds = format!("{kind} producer, one partition, {}", subject.bounds);
+        changes.instance::<Senders>(self.bounds(), subject)
     }
 
     fn to_line(&self) -> String {
-        let Self { records, faults, retries, transactional } = *self;
-        let kind = if transactional { " --transactional" } else { "" };
-        format!("--records {records} --faults {faults} --retries {retries}{kind}")
+        self.line()
     }
 }
 

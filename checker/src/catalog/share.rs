@@ -1,12 +1,12 @@
 //! The model of a share partition.
 
-use kraftig_spec::model::share::{Bounds, LivenessProperty, Shares, Switch, Switches, mutant};
-use serde_json::json;
+use kraftig_spec::model::share::{Bounds, LivenessProperty, Shares, Switch, mutant};
 
-use super::{Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names};
+use super::{
+    BoundFlags, Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names,
+};
 use crate::arguments::variant;
 use crate::known_bugs::Bug;
-use crate::report::Subject;
 
 pub(super) const MODEL: Model = Model {
     name: "share",
@@ -23,64 +23,47 @@ pub(super) const MODEL: Model = Model {
     ..Model::of::<Shares, ShareFlags>()
 };
 
-#[derive(clap::Args)]
-struct ShareFlags {
-    /// Number of offsets in the log, in the batches 0-1, 2 and 3.
-    #[arg(long, value_name = "N", default_value_t = Bounds::default().offsets)]
-    offsets: u8,
-    /// Number of members.
-    #[arg(long, value_name = "N", default_value_t = Bounds::default().members)]
-    members: u8,
-    /// Maximum number of deliveries of a record.
-    #[arg(long, value_name = "N", default_value_t = Bounds::default().limit)]
-    limit: u8,
-    /// The distance from the start offset at which no new batch is begun.
-    #[arg(long, value_name = "N", default_value_t = Bounds::default().window)]
-    window: u8,
-    /// Number of faults: timeouts, elections, removals of batches, resets and deletions. For `live`
-    /// also renewals and the ends of sessions.
-    #[arg(long, value_name = "N", default_value_t = Bounds::default().faults)]
-    faults: u8,
-    /// Additional events and variations; `kraftig-check list` shows all.
-    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
-    with: Vec<Switch>,
-}
+const NETWORK: &str =
+    "a request arrives with its response, or times out and arrives later or never";
 
-impl ShareFlags {
-    /// Returns the bounds and their description.
-    fn bounds(&self) -> (Bounds, Subject) {
-        let Self { offsets, members, limit, window, faults, .. } = *self;
-        let with = Switches::of(&self.with);
-        let more = if with == Switches::NONE { String::new() } else { format!(", with {with}") };
-        let subject = MODEL.subject(
-            "a request arrives with its response, or times out and arrives later or never",
-            format!("{offsets} offsets, {members} members, limit {limit}, window {window}, {faults} faults{more}"),
-            json!({
-                "offsets": offsets, "members": members, "limit": limit, "window": window, "faults": faults,
-                "with": with.iter().map(Switch::name).collect::<Vec<_>>(),
-            }),
-        );
-        let mut bounds = Bounds::default();
-        (bounds.offsets, bounds.members, bounds.limit) = (offsets, members, limit);
-        (bounds.window, bounds.faults, bounds.with) = (window, faults, with);
-        (bounds, subject)
+bound_flags! {
+    struct ShareFlags for Bounds {
+        /// Number of offsets in the log, in the batches 0-1, 2 and 3.
+        #[arg(long, value_name = "N", default_value_t = Bounds::default().offsets)]
+        offsets: u8 => "{} offsets",
+        /// Number of members.
+        #[arg(long, value_name = "N", default_value_t = Bounds::default().members)]
+        members: u8 => ", {} members",
+        /// Maximum number of deliveries of a record.
+        #[arg(long, value_name = "N", default_value_t = Bounds::default().limit)]
+        limit: u8 => ", limit {}",
+        /// The distance from the start offset at which no new batch is begun.
+        #[arg(long, value_name = "N", default_value_t = Bounds::default().window)]
+        window: u8 => ", window {}",
+        /// Number of faults: timeouts, elections, removals of batches, resets and deletions. For
+        /// `live` also renewals and the ends of sessions.
+        #[arg(long, value_name = "N", default_value_t = Bounds::default().faults)]
+        faults: u8 => ", {} faults",
+        /// Additional events and variations; `kraftig-check list` shows all.
+        #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
+        with: Vec<Switch> => ", with {}",
     }
+    (..Bounds::default())
 }
 
 impl LiveFlags for ShareFlags {
     fn instantiate(&self, changes: &Changes) -> Result<LiveInstance, String> {
-        let (bounds, subject) = self.bounds();
-        changes.live_instance::<Shares>(bounds, subject)
+        changes.live_instance::<Shares>(self.bounds(), self.subject(&MODEL, NETWORK))
     }
 
     fn to_line(&self) -> String {
-        Flags::to_line(self)
+        self.line()
     }
 }
 
 impl Flags for ShareFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        let (bounds, subject) = self.bounds();
+        let (bounds, subject) = (self.bounds(), self.subject(&MODEL, NETWORK));
         let lacks = |switch| !bounds.with.has(switch);
         let subject = subject
             .leave_out_if(lacks(Switch::Sessions) && lacks(Switch::Waiting), &["Sessions"])
@@ -92,12 +75,7 @@ impl Flags for ShareFlags {
     }
 
     fn to_line(&self) -> String {
-        let Self { offsets, members, limit, window, faults, .. } = *self;
-        let with = Switches::of(&self.with);
-        let more = if with == Switches::NONE { String::new() } else { format!(" --with {with}") };
-        format!(
-            "--offsets {offsets} --members {members} --limit {limit} --window {window} --faults {faults}{more}"
-        )
+        self.line()
     }
 }
 

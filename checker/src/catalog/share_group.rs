@@ -1,13 +1,13 @@
 //! The model of the life of a share group.
 
 use kraftig_spec::group::mutant::Mutant;
-use kraftig_spec::model::share_group::{Bounds, LivenessProperty, ShareGroups, Switch, Switches};
-use serde_json::json;
+use kraftig_spec::model::share_group::{Bounds, LivenessProperty, ShareGroups, Switch};
 
-use super::{Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names};
+use super::{
+    BoundFlags, Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names,
+};
 use crate::arguments::variant;
 use crate::known_bugs::Bug;
-use crate::report::Subject;
 
 pub(super) const MODEL: Model = Model {
     name: "share-group",
@@ -21,72 +21,29 @@ pub(super) const MODEL: Model = Model {
     ..Model::of::<ShareGroups, ShareGroupFlags>()
 };
 
-#[derive(clap::Args)]
-struct ShareGroupFlags {
-    /// Number of members.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    members: u8,
-    /// Number of joins, leaves, requests of administrators, and changes of the topic.
-    #[arg(long, value_name = "N", default_value_t = 4)]
-    changes: u8,
-    /// Number of faults: lost, late and duplicated messages, early timers, failed coordinators.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    faults: u8,
-    /// Additional events and variations; `kraftig-check list` shows all.
-    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
-    with: Vec<Switch>,
-}
+const NETWORK: &str = "requests to the share coordinator arrive at any time, twice or never";
 
-/// The bounds as text. The model of a streams group has the same ones.
-pub(super) struct Limits {
-    pub(super) members: u8,
-    pub(super) changes: u8,
-    pub(super) faults: u8,
-    pub(super) with: Vec<&'static str>,
-}
-
-impl Limits {
-    pub(super) fn subject(&self, model: &Model, network: &str) -> Subject {
-        let (Self { members, changes, faults, with }, more) = (self, self.switches(", with"));
-        model.subject(
-            network,
-            format!("{members} members, {changes} changes, {faults} faults{more}"),
-            json!({ "members": members, "changes": changes, "faults": faults, "with": with }),
-        )
+bound_flags! {
+    struct ShareGroupFlags for Bounds {
+        /// Number of members.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        members: u8 => "{} members",
+        /// Number of joins, leaves, requests of administrators, and changes of the topic.
+        #[arg(long, value_name = "N", default_value_t = 4)]
+        changes: u8 => ", {} changes",
+        /// Number of faults: lost, late and duplicated messages, early timers, failed coordinators.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        faults: u8 => ", {} faults",
+        /// Additional events and variations; `kraftig-check list` shows all.
+        #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
+        with: Vec<Switch> => ", with {}",
     }
-
-    pub(super) fn to_line(&self) -> String {
-        let (Self { members, changes, faults, .. }, more) = (self, self.switches(" --with"));
-        format!("--members {members} --changes {changes} --faults {faults}{more}")
-    }
-
-    fn switches(&self, prefix: &str) -> String {
-        if self.with.is_empty() {
-            String::new()
-        } else {
-            format!("{prefix} {}", self.with.join(","))
-        }
-    }
-}
-
-impl ShareGroupFlags {
-    fn limits(&self) -> Limits {
-        let Self { members, changes, faults, .. } = *self;
-        let with = Switches::of(&self.with).iter().map(Switch::name).collect();
-        Limits { members, changes, faults, with }
-    }
-
-    /// Returns the bounds and their description.
-    fn bounds(&self) -> (Bounds, Subject) {
-        let network = "requests to the share coordinator arrive at any time, twice or never";
-        let bounds = Bounds::new(self.members, self.changes, self.faults, Switches::of(&self.with));
-        (bounds, self.limits().subject(&MODEL, network))
-    }
+    (..Bounds::default())
 }
 
 impl Flags for ShareGroupFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        let (bounds, subject) = self.bounds();
+        let (bounds, subject) = (self.bounds(), self.subject(&MODEL, NETWORK));
         // Without a fault, a write is fenced only after a join, a leave and a reset or deletion.
         let needed = 3 + u8::from(self.with.contains(&Switch::Topics));
         let subject = subject.leave_out_if(self.changes < needed && self.faults == 0, &["Fenced"]);
@@ -94,18 +51,17 @@ impl Flags for ShareGroupFlags {
     }
 
     fn to_line(&self) -> String {
-        self.limits().to_line()
+        self.line()
     }
 }
 
 impl LiveFlags for ShareGroupFlags {
     fn instantiate(&self, changes: &Changes) -> Result<LiveInstance, String> {
-        let (bounds, subject) = self.bounds();
-        changes.live_instance::<ShareGroups>(bounds, subject)
+        changes.live_instance::<ShareGroups>(self.bounds(), self.subject(&MODEL, NETWORK))
     }
 
     fn to_line(&self) -> String {
-        Flags::to_line(self)
+        self.line()
     }
 }
 

@@ -1,15 +1,13 @@
 //! The model of a streams group.
 
 use kraftig_spec::group::mutant::Mutant;
-use kraftig_spec::model::streams_group::{
-    Bounds, LivenessProperty, StreamsGroups, Switch, Switches,
-};
+use kraftig_spec::model::streams_group::{Bounds, LivenessProperty, StreamsGroups, Switch};
 
-use super::share_group::Limits;
-use super::{Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names};
+use super::{
+    BoundFlags, Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names,
+};
 use crate::arguments::variant;
 use crate::known_bugs::Bug;
-use crate::report::Subject;
 
 pub(super) const MODEL: Model = Model {
     name: "streams-group",
@@ -23,59 +21,47 @@ pub(super) const MODEL: Model = Model {
     ..Model::of::<StreamsGroups, StreamsGroupFlags>()
 };
 
-#[derive(clap::Args)]
-struct StreamsGroupFlags {
-    /// Number of members. The first and the third are in the same process.
-    #[arg(long, value_name = "N", default_value_t = 3)]
-    members: u8,
-    /// Number of joins, leaves, requests for a shutdown, and changes of topics.
-    #[arg(long, value_name = "N", default_value_t = 3)]
-    changes: u8,
-    /// Number of faults: lost responses, crashes, early timers, rejoins, failed coordinators.
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    faults: u8,
-    /// Additional events and variations; `kraftig-check list` shows all.
-    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
-    with: Vec<Switch>,
-}
+const NETWORK: &str =
+    "heartbeats arrive at once and may lose their response, commits arrive at any time";
 
-impl StreamsGroupFlags {
-    fn limits(&self) -> Limits {
-        let Self { members, changes, faults, .. } = *self;
-        let with = Switches::of(&self.with).iter().map(Switch::name).collect();
-        Limits { members, changes, faults, with }
+bound_flags! {
+    struct StreamsGroupFlags for Bounds {
+        /// Number of members. The first and the third are in the same process.
+        #[arg(long, value_name = "N", default_value_t = 3)]
+        members: u8 => "{} members",
+        /// Number of joins, leaves, requests for a shutdown, and changes of topics.
+        #[arg(long, value_name = "N", default_value_t = 3)]
+        changes: u8 => ", {} changes",
+        /// Number of faults: lost responses, crashes, early timers, rejoins, failed coordinators.
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        faults: u8 => ", {} faults",
+        /// Additional events and variations; `kraftig-check list` shows all.
+        #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
+        with: Vec<Switch> => ", with {}",
     }
-
-    /// Returns the bounds and their description.
-    fn bounds(&self) -> (Bounds, Subject) {
-        let network =
-            "heartbeats arrive at once and may lose their response, commits arrive at any time";
-        let bounds = Bounds::new(self.members, self.changes, self.faults, Switches::of(&self.with));
-        (bounds, self.limits().subject(&MODEL, network))
-    }
+    (..Bounds::default())
 }
 
 impl Flags for StreamsGroupFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        let (bounds, subject) = self.bounds();
+        let (bounds, subject) = (self.bounds(), self.subject(&MODEL, NETWORK));
         let has_one_id = self.members == 1 && !self.with.contains(&Switch::Static);
         let subject = subject.leave_out_if(has_one_id, &["OneActive", "GivenUpFirst"]);
         changes.instance::<StreamsGroups>(bounds, subject)
     }
 
     fn to_line(&self) -> String {
-        self.limits().to_line()
+        self.line()
     }
 }
 
 impl LiveFlags for StreamsGroupFlags {
     fn instantiate(&self, changes: &Changes) -> Result<LiveInstance, String> {
-        let (bounds, subject) = self.bounds();
-        changes.live_instance::<StreamsGroups>(bounds, subject)
+        changes.live_instance::<StreamsGroups>(self.bounds(), self.subject(&MODEL, NETWORK))
     }
 
     fn to_line(&self) -> String {
-        Flags::to_line(self)
+        self.line()
     }
 }
 

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use kraftig_checker::engine::{CheckpointAt, End, Limits, Stop, Violation};
+use kraftig_engine::{CheckpointAt, End, Limits, Stop, Violation};
 
 use super::{Status, print_report};
 use crate::arguments::{Selection, cores, duration, limits, size, threads};
@@ -81,13 +81,13 @@ pub(crate) struct CheckArgs {
 
 /// A share of the seeds.
 #[derive(Clone, Copy)]
-struct Shard {
+pub struct Shard {
     /// The number of the share, counted from 1.
     number: u64,
     of: u64,
 }
 
-fn shard(text: &str) -> Result<Shard, String> {
+pub fn shard(text: &str) -> Result<Shard, String> {
     let parts = text.split_once('/').and_then(|(i, n)| Some((i.parse().ok()?, n.parse().ok()?)));
     match parts {
         Some((number, of)) if (1..=of).contains(&number) => Ok(Shard { number, of }),
@@ -95,7 +95,7 @@ fn shard(text: &str) -> Result<Shard, String> {
     }
 }
 
-fn seeds(text: &str) -> Result<Range<u64>, String> {
+pub fn seeds(text: &str) -> Result<Range<u64>, String> {
     let parts = text.split_once("..");
     match parts.and_then(|(first, end)| Some((first.parse().ok()?, end.parse().ok()?))) {
         Some((first, end)) if first < end => Ok(first..end),
@@ -282,49 +282,4 @@ fn search_with_stateright(model: Box<dyn AnyModel>, limits: &Limits) -> Result<R
         cost: Cost::of(started.elapsed().as_secs_f64(), limits.threads),
         ..report
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Returns the verdict for the quorum, and the number of states.
-    fn verdict(flags: &str, max_depth: Option<usize>) -> (Verdict, u64) {
-        let model = crate::catalog::named("quorum").with_flags(flags).unwrap().model;
-        let found = model.search(&Limits { max_depth, ..Limits::of(1) }, &mut |_| {}).unwrap();
-        (Verdict::of(&*model, &found, 0), found.unique)
-    }
-
-    #[test]
-    fn a_search_without_required_witnesses_is_vacuous() {
-        assert_eq!(verdict("--epochs 1 --crashes 0", None).0.name, "clean");
-        assert_eq!(verdict("--epochs 1 --crashes 0", Some(3)).0.name, "partial");
-        // Without an epoch no leader can be elected, so the properties are vacuously true. Some
-        // require pre-votes.
-        let (verdict, states) = verdict("--epochs 0 --crashes 0", None);
-        assert_eq!((verdict.name, states), ("vacuous", 10));
-    }
-
-    #[test]
-    fn a_verdict_names_what_was_not_checked() {
-        assert_eq!(
-            verdict("--epochs 1 --crashes 0", None).0.without(&["Durability"]).sentence,
-            "every state was seen, and every checked property holds in each; not checked: Durability"
-        );
-    }
-
-    #[test]
-    fn sizes_and_shares() {
-        assert_eq!(size("8GiB"), Ok(8 << 30));
-        assert!(
-            ["", "8", "8 GiB", "-1MiB", "0KiB", "99999999999999999999GiB"]
-                .iter()
-                .all(|it| size(it).is_err())
-        );
-        assert_eq!(seeds("3..9"), Ok(3..9));
-        assert!(["", "3", "9..3", "a..b"].iter().all(|it| seeds(it).is_err()));
-        assert!(
-            shard("8/8").is_ok() && ["0/8", "9/8", "1", "x/y"].iter().all(|it| shard(it).is_err())
-        );
-    }
 }

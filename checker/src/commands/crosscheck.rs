@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use hashbrown::HashSet;
-use kraftig_checker::engine::{Limits, Violation, search_each};
+use kraftig_engine::{Limits, Violation, search_each};
 use kraftig_spec::model::{Explorable, System};
 use serde_json::{Value, json};
 

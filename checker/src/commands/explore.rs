@@ -17,7 +17,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-use kraftig_checker::engine::{Limits, Violation};
+use kraftig_engine::{Limits, Violation};
 use kraftig_http::{Hosts, parse_host_name};
 use kraftig_spec::model::{Diagram, Drawing, Mark};
 
@@ -282,23 +282,9 @@ fn typical_step(steps: &[(usize, Drawing)]) -> Option<usize> {
 }
 
 /// Parses the steps in an address.
-fn indices(path: &str) -> Option<Vec<usize>> {
+pub fn indices(path: &str) -> Option<Vec<usize>> {
     match path.strip_prefix('/')? {
         "" => Some(Vec::new()),
         path => path.split('/').map(|index| index.parse().ok()).collect(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_address_is_a_path() {
-        assert_eq!(indices("/"), Some(vec![]));
-        assert_eq!(indices("/0/31"), Some(vec![0, 31]));
-        for other in ["", "0", "//", "/0/", "/-1", "/favicon.ico", "/99999999999999999999999"] {
-            assert_eq!(indices(other), None, "{other}");
-        }
     }
 }

@@ -111,19 +111,3 @@ fn to_json(subject: &Subject, link: &Link) -> Value {
         "counterexample": link.refusal.as_ref().map(|refusal| counterexample(refusal).json()),
     })
 }
-
-#[cfg(test)]
-mod tests {
-    use clap::CommandFactory;
-
-    use crate::Cli;
-
-    #[test]
-    fn the_help_offers_only_the_models_with_a_link() {
-        let cli = Cli::command();
-        let models = cli.find_subcommand("link").unwrap().get_subcommands();
-        let offered: Vec<_> =
-            models.filter(|it| !it.is_hide_set()).map(clap::Command::get_name).collect();
-        assert_eq!(offered, ["quorum", "partition", "transaction"]);
-    }
-}

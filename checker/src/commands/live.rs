@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use clap::{ArgMatches, Args, Command, FromArgMatches};
-use kraftig_checker::engine::{End, Limits};
+use kraftig_engine::{End, Limits};
 use serde_json::{Value, json};
 
 use super::{Status, print, print_report};

@@ -1,17 +1,17 @@
 //! The commands of `kraftig-check`.
 
-mod check;
+pub mod check;
 pub(crate) mod crosscheck;
-pub(crate) mod explore;
+pub mod explore;
 mod link;
 mod list;
 mod live;
 mod merge;
 mod mutants;
 #[cfg(feature = "replay")]
-mod replay;
+pub mod replay;
 #[cfg(feature = "replay")]
-mod verify;
+pub mod verify;
 
 use std::io::Write as _;
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::time::Instant;
 
-use kraftig_checker::engine::{End, Found, Limits};
+use kraftig_engine::{End, Found, Limits};
 use kraftig_spec::collect::CollectTree as _;
 use serde_json::{Value, json};
 

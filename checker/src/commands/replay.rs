@@ -74,8 +74,8 @@ struct Accepted {
 
 /// Why traces are rejected.
 #[derive(Debug)]
-struct Rejection {
-    why: String,
+pub struct Rejection {
+    pub why: String,
     /// The node, file, line and rule of the deviation, if it has them.
     place: serde_json::Value,
     /// The refused line, if there is one.
@@ -322,7 +322,7 @@ fn together(
 
 /// Returns the result for the report. Unreadable traces and missing traces of voters are a usage
 /// error.
-fn outcome_of(outcome: Result<Together, ReplayError>) -> Result<Outcome, String> {
+pub fn outcome_of(outcome: Result<Together, ReplayError>) -> Result<Outcome, String> {
     match outcome {
         Err(error @ (ReplayError::Read(..) | ReplayError::Voters { .. })) => Err(error.to_string()),
         Err(error) => Ok(Err((&error).into())),
@@ -409,17 +409,4 @@ fn as_json(replayed: &Replayed, compared: Option<Compared>) -> serde_json::Value
         "high_watermark": replayed.high_watermark,
         "batches_compared": compared.map(|compared| compared.batches),
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_missing_trace_is_a_verdict_and_missing_voters_an_error_of_use() {
-        let why = outcome_of(Err(ReplayError::Missing(vec![9]))).unwrap().unwrap_err().why;
-        assert!(why.contains("the trace of node 9 is missing"), "{why}");
-        let voters = ReplayError::Voters { found: vec![1], voters: vec![1, 2] };
-        assert!(outcome_of(Err(voters)).is_err());
-    }
 }

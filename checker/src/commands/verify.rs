@@ -5,17 +5,17 @@
 
 mod clock;
 mod cluster;
-mod extent;
-mod load;
-mod plan;
+pub mod extent;
+pub mod load;
+pub mod plan;
 mod processes;
 mod programs;
-mod real_run;
-mod report;
-mod row;
+pub mod real_run;
+pub mod report;
+pub mod row;
 mod scenario;
-mod search;
-mod summary;
+pub mod search;
+pub mod summary;
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -8,7 +8,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use kraftig_checker::runs::{Followed, Run};
+use crate::runs::{Followed, Run};
 use kraftig_spec::model::{Drawing, PathStep, Walk};
 
 use super::{AnyModel, AnyStep, Position, SavedPosition};

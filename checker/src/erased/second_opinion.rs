@@ -8,7 +8,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use kraftig_checker::engine::{End, Limits, Stop};
+use kraftig_engine::{End, Limits, Stop};
 use kraftig_spec::model::FAULTS;
 use stateright::{Checker, Expectation, Model, Property};
 

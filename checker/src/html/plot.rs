@@ -13,7 +13,7 @@ const BOTTOM: f64 = 36.0;
 const LABEL: f64 = 38.0;
 
 /// Returns a bar for each level, and a summary.
-pub(super) fn levels(levels: &[u64]) -> String {
+pub fn levels(levels: &[u64]) -> String {
     let max = levels.iter().copied().max().unwrap_or(1).max(1);
     let peak = levels.iter().position(|count| *count == max).unwrap_or(0);
     let slot = (WIDTH - LEFT) / drawn(levels.len().max(1) as u64);
@@ -84,7 +84,7 @@ pub(super) fn drawn(number: u64) -> f64 {
 }
 
 /// Returns up to five round numbers up to `max`, the largest first.
-fn ticks(max: u64) -> Vec<u64> {
+pub fn ticks(max: u64) -> Vec<u64> {
     let mut step = 1;
     while max / step > 5 {
         // 1, 2, 5, 10, 20, 50 ...
@@ -94,7 +94,7 @@ fn ticks(max: u64) -> Vec<u64> {
 }
 
 /// Formats `1234567` as `1.2M`. Numbers of up to four digits are unchanged.
-fn compact(number: u64) -> String {
+pub fn compact(number: u64) -> String {
     let units = [(1_000_000_000, "G"), (1_000_000, "M"), (1_000, "k")];
     let Some((unit, name)) = units.into_iter().find(|(unit, _)| number >= *unit) else {
         return number.to_string();
@@ -103,30 +103,5 @@ fn compact(number: u64) -> String {
         _ if number < 10_000 => grouped(number),
         (whole @ 0..=9, tenth @ 1..) => format!("{whole}.{tenth}{name}"),
         (whole, _) => format!("{whole}{name}"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn numbers_are_short() {
-        let numbers = [0, 999, 1_000, 1_250, 12_345, 1_999_999, 3_000_000_000];
-        assert_eq!(numbers.map(compact), ["0", "999", "1,000", "1,250", "12k", "1.9M", "3G"]);
-    }
-
-    #[test]
-    fn ticks_are_round() {
-        assert_eq!(ticks(1), [1, 0]);
-        assert_eq!(ticks(9), [8, 6, 4, 2, 0]);
-        assert_eq!(ticks(1_234), [1_000, 500, 0]);
-    }
-
-    #[test]
-    fn a_bar_for_each_level() {
-        let svg = levels(&[1, 3, 7, 2]);
-        assert_eq!(svg.matches("<rect").count(), 4);
-        assert!(svg.contains("4 levels; most new states in level 2: 7."), "{svg}");
     }
 }

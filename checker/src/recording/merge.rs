@@ -28,19 +28,19 @@ pub(super) type Fields = Vec<(&'static str, String)>;
 
 /// A step of one node. The lanes of its drawing are the ids of nodes.
 #[derive(Clone, Default, PartialEq)]
-pub(super) struct NodeStep {
-    pub(super) action: String,
-    pub(super) drawing: Drawing,
+pub struct NodeStep {
+    pub action: String,
+    pub drawing: Drawing,
     /// The fields of the node after the step.
-    pub(super) fields: Fields,
+    pub fields: Fields,
     /// Whether the step needs no row of its own.
-    pub(super) is_routine: bool,
+    pub is_routine: bool,
     /// The [`key`] of the message that it receives.
-    pub(super) receives: Option<u64>,
+    pub receives: Option<u64>,
     /// The keys of the messages that it sends.
-    pub(super) sends: Vec<u64>,
+    pub sends: Vec<u64>,
     /// Of the steps that are possible, the one with the lowest rank is next.
-    pub(super) rank: (i64, i64),
+    pub rank: (i64, i64),
 }
 
 /// Identifies a message by values that both its sender and its receiver have.
@@ -56,7 +56,7 @@ pub(super) fn lane(node: NodeId) -> usize {
 }
 
 /// Draws a message that `to` receives. A sender with a negative id is only known by its address.
-pub(super) fn message(from: NodeId, to: NodeId, label: String, is_response: bool) -> Drawing {
+pub fn message(from: NodeId, to: NodeId, label: String, is_response: bool) -> Drawing {
     let drawing = Drawing::default();
     if from.0 < 0 {
         drawing.note(lane(to), format!("receives {label}"))
@@ -69,7 +69,7 @@ pub(super) fn message(from: NodeId, to: NodeId, label: String, is_response: bool
 
 /// The steps of each node.
 #[derive(Default)]
-pub(super) struct Recording {
+pub struct Recording {
     nodes: BTreeMap<usize, VecDeque<NodeStep>>,
     /// The node whose trace is being read.
     current: usize,
@@ -81,13 +81,13 @@ pub(super) struct Recording {
 
 impl Recording {
     /// Selects the node of the following steps. Returns whether it has run before.
-    pub(super) fn start(&mut self, node: NodeId) -> bool {
+    pub fn start(&mut self, node: NodeId) -> bool {
         self.current = lane(node);
         self.nodes.contains_key(&self.current)
     }
 
     /// Adds a step of the current node. Its first one only provides the initial fields.
-    pub(super) fn push(&mut self, step: NodeStep) {
+    pub fn push(&mut self, step: NodeStep) {
         if self.refused == Some(self.current) {
             self.too_late.extend(step.sends);
             return;
@@ -116,12 +116,12 @@ impl Recording {
     }
 
     /// Marks the last step of the current node as refused.
-    pub(super) fn end(&mut self) {
+    pub fn end(&mut self) {
         self.refused = Some(self.current);
     }
 
     /// Returns the diagram, unless there are no steps. `why` describes the violation at its end.
-    pub(super) fn draw(self, title: &str, why: &str) -> Option<Counterexample> {
+    pub fn draw(self, title: &str, why: &str) -> Option<Counterexample> {
         let is_refused = self.refused.is_some();
         let initial = self.nodes.iter().filter_map(|(id, steps)| Some((*id, steps.front()?)));
         let initial: BTreeMap<_, _> =
@@ -240,34 +240,4 @@ fn diagram(mut rows: VecDeque<Row>) -> Diagram {
         (PathStep { action, message: None, lanes }, drawing)
     };
     Diagram::new(ids.iter().map(name).collect(), rows.into_iter().map(step).collect())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_message_is_received_after_it_was_sent() {
-        let step = |action: &str| NodeStep { action: action.to_owned(), ..NodeStep::default() };
-        let mut recording = Recording::default();
-        recording.start(NodeId(1));
-        recording.push(step("starts"));
-        let drawing = message(NodeId(7), NodeId(1), "Vote".to_owned(), false);
-        recording.push(NodeStep { receives: Some(5), drawing, ..step("receives") });
-        recording.end();
-        recording.push(NodeStep { sends: vec![6], ..step("is not shown") });
-        recording.start(NodeId(7));
-        recording.push(step("starts"));
-        recording.push(NodeStep { sends: vec![5], rank: (1, 0), ..step("sends") });
-        recording.push(NodeStep {
-            receives: Some(6),
-            rank: (-1, 0),
-            ..step("follows the violation")
-        });
-
-        let steps = recording.draw("", "").unwrap().path.steps;
-        let actions: Vec<_> = steps.iter().map(|(step, _)| step.action.as_str()).collect();
-        assert_eq!(actions, ["start", "sends", "receives"]);
-        assert_eq!(steps[2].1, Drawing::default().request(1, 0, "Vote", Transit::Delivered));
-    }
 }

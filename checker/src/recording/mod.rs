@@ -5,7 +5,7 @@
 
 mod lifecycle;
 mod lines;
-mod merge;
+pub mod merge;
 mod partition;
 mod quorum;
 
@@ -134,7 +134,7 @@ fn broker_line(text: &[u8]) -> Option<Line> {
 }
 
 /// Formats a log with an entry for each of its last epochs: `[1:0–4 3:5]`.
-fn log_text(epochs: &[(Epoch, Offset)], end: Offset) -> String {
+pub fn log_text(epochs: &[(Epoch, Offset)], end: Offset) -> String {
     let ends = epochs.iter().skip(1).map(|(_, start)| *start).chain([end]);
     let ranges = epochs.iter().zip(ends).filter(|((_, start), end)| start < end);
     let entry = |((epoch, start), end): (&(Epoch, Offset), Offset)| match end.0 - 1 {
@@ -160,16 +160,4 @@ fn words(name: &str) -> String {
 /// Returns the name of a variant without fields as words.
 fn variant(value: impl std::fmt::Debug) -> String {
     words(&format!("{value:?}"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_log_has_an_entry_for_each_epoch_with_records() {
-        let epochs = [(1, 0), (2, 5), (3, 5), (4, 6)].map(|(epoch, at)| (Epoch(epoch), Offset(at)));
-        assert_eq!(log_text(&epochs, Offset(6)), "[1:0–4 3:5]");
-        assert_eq!(log_text(&[], Offset(0)), "[]");
-    }
 }

@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-use kraftig_checker::engine::End;
-use kraftig_checker::engine::liveness::Results;
+use kraftig_engine::End;
+use kraftig_engine::liveness::Results;
 use serde_json::{Value, json};
 
 use super::{Cost, Subject, Verdict, grouped, line, milliseconds, singular};
@@ -16,36 +16,36 @@ const NOT_CHECKED_IN_JSON: &str = "not judged";
 
 /// The explored model, and the result for each liveness property.
 #[derive(Default)]
-pub(crate) struct LiveReport {
+pub struct LiveReport {
     /// The explored model.
-    pub(crate) subject: Subject,
-    pub(crate) verdict: Verdict,
+    pub subject: Subject,
+    pub verdict: Verdict,
     /// Whether the graph is complete. Otherwise nothing is checked.
-    pub(crate) complete: bool,
+    pub complete: bool,
     /// The number of different states.
-    pub(crate) states: u64,
+    pub states: u64,
     /// The number of transitions that change the state.
-    pub(crate) edges: u64,
+    pub edges: u64,
     /// The maximum number of steps from the initial state.
-    pub(crate) depth: usize,
+    pub depth: usize,
     /// The resources used.
-    pub(crate) cost: Cost,
+    pub cost: Cost,
     /// The maximum size of the graph in bytes.
-    pub(crate) graph_bytes: u64,
+    pub graph_bytes: u64,
     /// The result for each liveness property.
-    pub(crate) properties: Vec<LivenessResult>,
+    pub properties: Vec<LivenessResult>,
     /// A fair behaviour for each violated property.
-    pub(crate) counterexamples: Vec<Counterexample>,
+    pub counterexamples: Vec<Counterexample>,
 }
 
 /// The result for a liveness property.
-pub(crate) struct LivenessResult {
+pub struct LivenessResult {
     /// The name of the property.
-    pub(crate) name: &'static str,
+    pub name: &'static str,
     /// `kept`, `broken`, `not checked` or `left out`.
-    pub(crate) status: &'static str,
+    pub status: &'static str,
     /// The number of states in which its goal is pending.
-    pub(crate) pending: u64,
+    pub pending: u64,
 }
 
 impl LivenessResult {

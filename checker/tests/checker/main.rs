@@ -5,5 +5,5 @@ mod manifests;
 mod merge;
 #[cfg(feature = "replay")]
 mod replay;
-mod stateright;
+mod units;
 mod verdicts;

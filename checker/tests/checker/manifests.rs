@@ -49,7 +49,7 @@ fn instrumented_crates_agree_with_their_originals() {
         let [library, original_library] = [copy, original].map(|package| &package["targets"][0]);
         assert_eq!(path(&library["src_path"]), path(&original_library["src_path"]), "{name}");
 
-        let with_dev = library["test"] == true;
+        let with_dev = has_tests(copy);
         let expected = dependencies(original, with_dev).map(|dependency| {
             let plain = dependency["name"].as_str().unwrap();
             let instrumented = format!("{plain}{SUFFIX}");

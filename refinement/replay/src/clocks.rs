@@ -30,13 +30,13 @@ deviations! {
 pub(crate) struct Clocks(HashMap<NodeId, Process>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Clock {
+pub enum Clock {
     Coordinator(u64),
     SharePartitions,
 }
 
 #[derive(Default)]
-struct Process {
+pub struct Process {
     /// The last time of the lifecycle.
     now_ms: Option<i64>,
     /// That time at the last line of each coordinator and share partition, by its clock and its
@@ -80,7 +80,7 @@ impl Clocks {
 
 impl Process {
     /// Adds a time of the lifecycle. All times are rounded down.
-    fn advance(&mut self, now_ms: i64) -> Result<(), Deviation> {
+    pub fn advance(&mut self, now_ms: i64) -> Result<(), Deviation> {
         self.now_ms = Some(now_ms);
         for (clock, ms) in replace(&mut self.earlier, take(&mut self.recent)) {
             Rule::ClocksAgree.checked();
@@ -90,7 +90,7 @@ impl Process {
     }
 
     /// Adds a time that the coordinator or the share partition with this number has read.
-    fn read(&mut self, clock: Clock, number: u64, ms: i64) -> Result<(), Deviation> {
+    pub fn read(&mut self, clock: Clock, number: u64, ms: i64) -> Result<(), Deviation> {
         self.recent.push((clock, ms));
         let previous_ms = self.now_ms.and_then(|now| self.previous_ms.insert((clock, number), now));
         let Some(previous_ms) = previous_ms else { return Ok(()) };
@@ -112,32 +112,5 @@ impl Process {
         }
         let ms = lead.0.saturating_sub(lead.1);
         Err(Rule::ClocksAgree.broken(format!("the clock of {clock:?} has gained or lost {ms} ms")))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Reads a clock between the times of a lifecycle that wakes up every 100 ms.
-    fn agrees(clock: impl Fn(i64) -> i64) -> bool {
-        let mut process = Process::default();
-        (0..20).map(|wakeup| 100 * wakeup).all(|ms| {
-            let advanced = process.advance(ms);
-            advanced.and_then(|()| process.read(Clock::SharePartitions, 0, clock(ms))).is_ok()
-        })
-    }
-
-    #[test]
-    fn a_clock_may_have_any_origin_but_no_other_speed() {
-        assert!(agrees(|ms| ms + 7000));
-        assert!(!agrees(|ms| ms * 2));
-        assert!(!agrees(|ms| ms / 2));
-    }
-
-    #[test]
-    fn lines_may_be_late() {
-        // Every second time is read right after the previous line.
-        assert!(agrees(|ms| ms - ms % 200 + 99));
     }
 }

@@ -35,7 +35,8 @@ macro_rules! deviations {
     ($($(#[doc = $sentence:literal])+ $rule:ident,)+) => {
         /// A rule that every trace must follow.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub(crate) enum Rule {
+        #[allow(unreachable_pub, reason = "the tests name only some of these")]
+        pub enum Rule {
             $($(#[doc = $sentence])+ $rule,)+
         }
 

@@ -24,21 +24,32 @@
 #[macro_use]
 mod deviation;
 
-mod cases;
+// The hidden modules are public only for the tests, which use the library from outside.
+#[doc(hidden)]
+pub mod cases;
 mod checked;
-mod cleanup;
+#[doc(hidden)]
+pub mod cleanup;
 mod client;
-mod clocks;
-mod coordinator;
+#[doc(hidden)]
+pub mod clocks;
+#[doc(hidden)]
+pub mod coordinator;
 mod error;
 mod group;
 mod lifecycle;
-mod lines;
-mod partition;
-mod repair;
-mod settings;
-mod share;
-mod tiering;
+#[doc(hidden)]
+pub mod lines;
+#[doc(hidden)]
+pub mod partition;
+#[doc(hidden)]
+pub mod repair;
+#[doc(hidden)]
+pub mod settings;
+#[doc(hidden)]
+pub mod share;
+#[doc(hidden)]
+pub mod tiering;
 mod traces;
 mod transaction;
 

@@ -38,16 +38,16 @@ impl Trace {
 }
 
 /// Reads the lines of several traces in order.
-pub(crate) struct Lines {
+pub struct Lines {
     traces: VecDeque<Trace>,
     /// The number of lines read from the first trace.
     read: u64,
     /// The files that were damaged before the last line. The reader removes them.
-    pub(crate) tampered: Vec<PathBuf>,
+    pub tampered: Vec<PathBuf>,
 }
 
 impl Lines {
-    pub(crate) fn new(traces: Vec<Trace>) -> Self {
+    pub fn new(traces: Vec<Trace>) -> Self {
         Self { traces: traces.into(), read: 0, tampered: Vec::new() }
     }
 
@@ -56,7 +56,7 @@ impl Lines {
         (self.traces.front().map(|trace| trace.name.clone()).unwrap_or_default(), self.read)
     }
 
-    pub(crate) fn next(&mut self) -> Result<Option<String>, ReplayError> {
+    pub fn read_line(&mut self) -> Result<Option<String>, ReplayError> {
         while let Some(trace) = self.traces.front_mut() {
             let position = trace.position;
             while let Some((_, file)) = trace.tampered.pop_front_if(|(at, _)| *at <= position) {

@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 
 /// A violated guarantee.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Anomaly {
+pub struct Anomaly {
     /// The name of the rule.
-    pub(crate) rule: String,
+    pub rule: String,
     /// What has happened, and what the rule requires.
     pub(crate) why: String,
     /// The simulated time at which it was detected, or at which the faulty response has arrived.
@@ -38,14 +38,17 @@ macro_rules! anomalies {
         /// A guarantee that every run must keep.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         #[allow(clippy::enum_variant_names, reason = "reports show a name without its enum")]
-        pub(crate) enum Rule {
+        #[allow(unreachable_pub, reason = "the tests name only some of these")]
+        pub enum Rule {
             $($(#[doc = $sentence])+ $rule,)+
         }
 
         /// The name and the sentence of each rule.
-        pub(crate) const RULES: &[(&str, &str)] = &[$((stringify!($rule), concat!($($sentence),+)),)+];
+        #[allow(unreachable_pub, reason = "the tests name only some of these")]
+        pub const RULES: &[(&str, &str)] = &[$((stringify!($rule), concat!($($sentence),+)),)+];
 
         #[allow(dead_code, reason = "not every workload needs all functions")]
+        #[allow(unreachable_pub, reason = "the tests name only some of these")]
         impl Rule {
             /// Returns a violation of this rule at the current time.
             pub(crate) fn broken(self, why: impl Into<String>) -> $crate::cluster::anomaly::Anomaly {
@@ -57,7 +60,7 @@ macro_rules! anomalies {
             }
 
             /// Counts a checked case, and fails unless it `holds`.
-            pub(crate) fn require(
+            pub fn require(
                 self,
                 holds: bool,
                 why: impl FnOnce() -> String,
@@ -66,7 +69,7 @@ macro_rules! anomalies {
             }
 
             /// Counts an excused case if there is an `excuse`, and is otherwise like `require`.
-            pub(crate) fn require_unless(
+            pub fn require_unless(
                 self,
                 excuse: Option<&'static str>,
                 holds: bool,

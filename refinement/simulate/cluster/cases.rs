@@ -38,7 +38,7 @@ pub(crate) fn add(rule: Key, excuse: Option<&'static str>) {
 
 /// Runs a check for its effects on a history. With an excuse, all its cases count as excused, and
 /// it does not fail.
-pub(crate) fn with_excuse<E>(
+pub fn with_excuse<E>(
     excuse: Option<&'static str>,
     check: impl FnOnce() -> Result<(), E>,
 ) -> Result<(), E> {
@@ -49,7 +49,7 @@ pub(crate) fn with_excuse<E>(
 }
 
 /// Removes the cases so far, and returns them by the [`names`] of their rules.
-pub(crate) fn take() -> Cases {
+pub fn take() -> Cases {
     let (mut counted, mut all) = (CASES.take(), Cases::default());
     for (rule, name) in rules() {
         let Some(cases) = counted.remove(&rule) else { continue };
@@ -63,7 +63,7 @@ pub(crate) fn take() -> Cases {
 
 /// Returns the names of all rules of the simulation. One that two subjects use is followed by its
 /// subject.
-pub(crate) fn names() -> Vec<String> {
+pub fn names() -> Vec<String> {
     rules().into_iter().map(|(_, name)| name).collect()
 }
 
@@ -78,32 +78,4 @@ fn rules() -> Vec<(Key, String)> {
         if is_shared { format!("{name} ({})", subject.to_lowercase()) } else { name.to_owned() }
     };
     all.iter().map(|(rule, subject)| (*rule, name(rule.0, subject))).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use super::*;
-    use crate::cluster::run::Rule;
-
-    #[test]
-    fn each_rule_has_a_name_of_its_own() {
-        let names = names();
-        assert_eq!(names.iter().collect::<BTreeSet<_>>().len(), names.len());
-        assert!(names.iter().any(|name| name == "EpochsIncrease (groups)"));
-    }
-
-    #[test]
-    fn an_excused_case_counts_whatever_its_result_is() {
-        take();
-        for holds in [false, true] {
-            assert_eq!(Rule::Starts.require(holds, String::new).is_ok(), holds);
-            assert!(Rule::Starts.require_unless(Some("a"), holds, String::new).is_ok());
-            assert!(with_excuse(Some("b"), || Rule::Starts.require(holds, String::new)).is_ok());
-        }
-        let excused = [("a".to_owned(), 2), ("b".to_owned(), 2)].into();
-        assert_eq!(take().get("Starts"), RuleCases { checked: 2, excused });
-        assert_eq!(take(), Cases::default());
-    }
 }

@@ -23,7 +23,7 @@ use super::settings::Settings;
 use super::wire::{self, Message, Verdict};
 use super::world::node_named;
 
-type Key = (TopicId, i32);
+pub type Key = (TopicId, i32);
 
 /// Whether the exception has occurred in a run.
 #[derive(Clone, Default)]
@@ -51,11 +51,11 @@ impl LateExpansion {
 }
 
 /// The pending requests for an ISR of two replicas.
-struct Expansions {
+pub struct Expansions {
     timeout: Duration,
     /// By partition and follower.
     pending: BTreeMap<(Key, i32), Expansion>,
-    has_late_one: bool,
+    pub has_late_one: bool,
 }
 
 #[derive(Default)]
@@ -69,16 +69,16 @@ struct Expansion {
 
 /// A copy of a request, as far as it concerns one partition.
 #[derive(Clone, Copy)]
-struct Sent {
-    partition: Key,
-    partition_epoch: i32,
-    follower: i32,
-    connection: u64,
-    at: Duration,
+pub struct Sent {
+    pub partition: Key,
+    pub partition_epoch: i32,
+    pub follower: i32,
+    pub connection: u64,
+    pub at: Duration,
 }
 
 impl Expansions {
-    fn new(timeout: Duration) -> Self {
+    pub fn new(timeout: Duration) -> Self {
         Self { timeout, pending: BTreeMap::new(), has_late_one: false }
     }
 
@@ -99,7 +99,7 @@ impl Expansions {
         }
     }
 
-    fn sent(&mut self, Sent { partition, partition_epoch, follower, connection, at }: Sent) {
+    pub fn sent(&mut self, Sent { partition, partition_epoch, follower, connection, at }: Sent) {
         let expansion = self.pending.entry((partition, follower)).or_default();
         if expansion.partition_epoch != partition_epoch {
             *expansion = Expansion { partition_epoch, ..Expansion::default() };
@@ -108,7 +108,7 @@ impl Expansions {
         expansion.is_abandoned = false;
     }
 
-    fn answered(&mut self, copy: Sent, code: Option<ErrorCode>) {
+    pub fn answered(&mut self, copy: Sent, code: Option<ErrorCode>) {
         if code == Some(ErrorCode::NONE) {
             return self.changed(copy.partition, &[copy.follower]);
         }
@@ -123,7 +123,7 @@ impl Expansions {
 
     /// Notes a change of a partition, which makes all copies outdated. If it sets the ISR, that
     /// has these `members`.
-    fn changed(&mut self, partition: Key, members: &[i32]) {
+    pub fn changed(&mut self, partition: Key, members: &[i32]) {
         for ((_, follower), expansion) in self.pending.extract_if(.., |key, _| key.0 == partition) {
             self.has_late_one |= expansion.is_abandoned && members.contains(&follower);
         }
@@ -176,39 +176,4 @@ fn replicated_changes(message: &Message) -> Vec<PartitionChange> {
         }
     }
     changes
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const PARTITION: Key = (TopicId::METADATA, 0);
-
-    fn copy(follower: i32, connection: u64, ms: u64) -> Sent {
-        let at = Duration::from_millis(ms);
-        Sent { partition: PARTITION, partition_epoch: 7, follower, connection, at }
-    }
-
-    /// Returns whether it is late if follower 2 joins, after a first copy without a response, a
-    /// refused one at this time, and possibly a later request.
-    fn is_late(refused_ms: u64, later: Option<Sent>) -> bool {
-        let mut expansions = Expansions::new(Duration::from_secs(1));
-        let refused = copy(2, 2, refused_ms);
-        expansions.sent(copy(2, 1, 0));
-        expansions.sent(refused);
-        expansions.answered(refused, Some(ErrorCode::INELIGIBLE_REPLICA));
-        if let Some(later) = later {
-            expansions.sent(later);
-        }
-        expansions.changed(PARTITION, &[1, 2]);
-        expansions.has_late_one
-    }
-
-    #[test]
-    fn only_a_copy_that_the_leader_has_given_up_is_late() {
-        assert!(is_late(1000, None));
-        assert!(!is_late(999, None));
-        assert!(!is_late(1000, Some(copy(2, 2, 5000))), "the leader waits for it again");
-        assert!(is_late(1000, Some(copy(3, 2, 5000))), "the leader waits for another one");
-    }
 }

@@ -6,17 +6,15 @@
 //! their traces, and reports, also the [cases] of each rule.
 
 #[macro_use]
-mod anomaly;
-pub(crate) mod batch;
-mod cases;
+pub mod anomaly;
+pub mod batch;
+pub mod cases;
 mod context;
-mod late_expansion;
-mod nemesis;
-#[cfg(test)]
-mod page;
-mod plan;
-mod run;
-mod settings;
-mod wire;
-mod workloads;
-mod world;
+pub mod late_expansion;
+pub mod nemesis;
+pub mod plan;
+pub mod run;
+pub mod settings;
+pub mod wire;
+pub mod workloads;
+pub mod world;

@@ -14,29 +14,29 @@ const MAX_FAULTS_MS: u64 = 3_600_000;
 
 /// What the user has chosen for all seeds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Choices {
-    pub(crate) mode: Mode,
+pub struct Choices {
+    pub mode: Mode,
     /// The number of nodes, 3 to 5. By default the seed decides.
-    pub(crate) nodes: Option<usize>,
+    pub nodes: Option<usize>,
     /// By default the seed decides.
-    pub(crate) workloads: Option<Vec<Workload>>,
+    pub workloads: Option<Vec<Workload>>,
     /// Whether every seed has damaged files. By default the seed decides.
-    pub(crate) has_damage: bool,
+    pub has_damage: bool,
     /// Whether every seed has tiered storage. By default the seed decides.
-    pub(crate) has_tiering: bool,
+    pub has_tiering: bool,
 }
 
 /// The input of a run. Equal plans result in equal runs.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Plan {
+pub struct Plan {
     /// The source of all random numbers during the run.
     pub(crate) seed: u64,
-    pub(crate) settings: Settings,
-    pub(crate) faults: Vec<Planned>,
+    pub settings: Settings,
+    pub faults: Vec<Planned>,
 }
 
 impl Plan {
-    pub(crate) fn new(seed: u64, choices: &Choices) -> Self {
+    pub fn new(seed: u64, choices: &Choices) -> Self {
         let settings = Settings::new(choices, &mut random(seed, "settings"));
         let mut faults = nemesis::plan(&settings, &mut random(seed, "faults"));
         nemesis::add_special(&mut faults, &settings, seed);
@@ -45,7 +45,7 @@ impl Plan {
     }
 
     /// Checks a plan that a person has edited.
-    pub(crate) fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), String> {
         let Settings { nodes, workloads, faults_ms, .. } = &self.settings;
         let is_cluster = (3..=5).contains(&nodes.len())
             && nodes.iter().zip(1..).all(|(node, id)| node.id == id)
@@ -87,46 +87,4 @@ impl Plan {
 pub(crate) fn random(seed: u64, purpose: &str) -> Rng {
     let mix = |state: u64, byte: u8| Rng::with_seed(state ^ u64::from(byte)).u64(..);
     Rng::with_seed(purpose.bytes().fold(Rng::with_seed(seed).u64(..), mix))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn seeds_begin_with_each_newer_level() {
-        let all: Vec<_> = (1..=500).map(|seed| Plan::new(seed, &Choices::default())).collect();
-        let has = |name: &str, level: i16| all.iter().any(|it| it.settings.feature(name) == level);
-        assert!((29..=33).all(|level| has("metadata.version", level)));
-        assert!(has("share.version", 1) && has("share.version", 2));
-    }
-
-    #[test]
-    fn tiering_is_in_some_seeds_and_only_adds_keys_and_faults() {
-        let always = Choices { has_tiering: true, ..Choices::default() };
-        let mut tiered = 0;
-        for seed in 1..=500 {
-            let (usual, with) = (Plan::new(seed, &Choices::default()), Plan::new(seed, &always));
-            tiered += usize::from(usual.settings.has_tiering());
-            assert!(with.settings.has_tiering() && with.faults.len() >= usual.faults.len());
-            let properties = usual.settings.properties.clone();
-            assert_eq!(Settings { properties, ..with.settings }, usual.settings);
-        }
-        assert!((60..140).contains(&tiered), "{tiered}");
-    }
-
-    #[test]
-    fn the_plans_of_seeds_are_valid_and_wrong_edits_are_named() {
-        let plans = || (1..=200).map(|seed| Plan::new(seed, &Choices::default()));
-        assert_eq!(plans().find_map(|plan| plan.check().err()), None);
-        let edited = |edit: fn(&mut Plan)| {
-            let mut plan = plans().find(|plan| !plan.faults.is_empty()).unwrap();
-            edit(&mut plan);
-            plan.check().unwrap_err()
-        };
-        assert!(edited(|plan| plan.settings.step_ms = u64::MAX).starts_with("stepMs is"));
-        assert!(edited(|plan| plan.faults[0].at_ms = 60_000).starts_with("atMs is 60000"));
-        assert!(edited(|plan| plan.settings.nodes[0].disks = 0).contains("disks"));
-        assert!(edited(|plan| plan.settings.workloads.extend_from_within(..1)).contains("twice"));
-    }
 }

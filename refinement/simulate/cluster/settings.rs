@@ -27,7 +27,7 @@ const STORE_URL: &str = "kraftig.remote.storage.url";
 /// How severe the faults are.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) enum Mode {
+pub enum Mode {
     /// Within the guarantees of `docs/protocols/partition.md`.
     #[default]
     Within,
@@ -38,47 +38,47 @@ pub(crate) enum Mode {
 /// A node of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(crate) struct NodeSettings {
+pub struct NodeSettings {
     pub(crate) id: i32,
     pub(crate) is_broker: bool,
     pub(crate) is_controller: bool,
     /// Whether it is a voter at first. Other controllers can be added to a dynamic quorum.
     pub(crate) is_voter: bool,
     /// The number of log directories, each on its own disk. The first one has the metadata log.
-    pub(crate) disks: usize,
+    pub disks: usize,
 }
 
 /// The settings of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(crate) struct Settings {
-    pub(crate) mode: Mode,
-    pub(crate) workloads: Vec<Workload>,
+pub struct Settings {
+    pub mode: Mode,
+    pub workloads: Vec<Workload>,
     /// Their ids begin at 1.
-    pub(crate) nodes: Vec<NodeSettings>,
+    pub nodes: Vec<NodeSettings>,
     /// Whether the voters are in the log (KIP-853), and not in the configuration.
-    pub(crate) is_dynamic_quorum: bool,
+    pub is_dynamic_quorum: bool,
     /// The feature levels with which the nodes are formatted.
-    pub(crate) features: BTreeMap<String, i16>,
+    pub features: BTreeMap<String, i16>,
     /// The keys of `server.properties` that are equal on all nodes.
-    pub(crate) properties: BTreeMap<String, String>,
+    pub properties: BTreeMap<String, String>,
     /// Whether the topics of the coordinators are created before the faults, with tiny segments.
     /// Otherwise the brokers create them on first use.
-    pub(crate) compacts_coordinator_logs: bool,
+    pub compacts_coordinator_logs: bool,
     /// How long there are faults, from the moment when all nodes are ready.
-    pub(crate) faults_ms: u64,
+    pub faults_ms: u64,
     /// The length of a step of the simulation. A message needs at least one step.
-    pub(crate) step_ms: u64,
+    pub step_ms: u64,
     /// The maximum latency of a message without faults.
-    pub(crate) latency_ms: u64,
+    pub latency_ms: u64,
     /// The maximum time that a task of a node sometimes waits for a processor.
-    pub(crate) scheduling_delay_ms: u64,
+    pub scheduling_delay_ms: u64,
     /// How the topic of the workload `cleanup` removes records.
     #[serde(default)]
-    pub(crate) removal: Removal,
+    pub removal: Removal,
     /// Whether damaged files are among the faults that were planned.
     #[serde(default)]
-    pub(crate) has_damage: bool,
+    pub has_damage: bool,
 }
 
 /// Returns one of the values.
@@ -172,7 +172,7 @@ impl Settings {
     }
 
     /// Returns the initial level of a feature.
-    pub(crate) fn feature(&self, name: &str) -> i16 {
+    pub fn feature(&self, name: &str) -> i16 {
         self.features.get(name).copied().unwrap_or_default()
     }
 
@@ -182,7 +182,7 @@ impl Settings {
     }
 
     /// Returns whether the brokers have tiered storage.
-    pub(crate) fn has_tiering(&self) -> bool {
+    pub fn has_tiering(&self) -> bool {
         self.properties.contains_key(STORE_URL)
     }
 

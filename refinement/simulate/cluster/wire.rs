@@ -34,7 +34,7 @@ thread_local! {
 
 /// A complete request or response.
 #[derive(Clone, Debug)]
-pub(crate) struct Message {
+pub struct Message {
     /// The name of the sending process.
     pub(crate) from: Arc<str>,
     /// The name of the receiving process.
@@ -230,12 +230,12 @@ impl Connection {
 
 /// The beginning of a frame.
 #[derive(Default)]
-struct PartialFrame(BytesMut);
+pub struct PartialFrame(BytesMut);
 
 impl PartialFrame {
     /// Takes bytes up to the end of the frame. Returns their number, and the frame without its
     /// length if it is complete.
-    fn take(&mut self, bytes: &[u8]) -> (usize, Option<Bytes>) {
+    pub fn take(&mut self, bytes: &[u8]) -> (usize, Option<Bytes>) {
         let before = self.0.len();
         self.0.extend_from_slice(bytes);
         let end = self.0.first_chunk().map(|length| 4 + u32::from_be_bytes(*length) as usize);
@@ -243,19 +243,5 @@ impl PartialFrame {
             Some(end) => (end - before, Some(std::mem::take(&mut self.0).freeze().slice(4..end))),
             None => (bytes.len(), None),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_write_is_taken_up_to_the_end_of_a_frame() {
-        let mut frame = PartialFrame::default();
-        assert_eq!(frame.take(&[0, 0]), (2, None));
-        assert_eq!(frame.take(&[0, 2, 7]), (3, None));
-        assert_eq!(frame.take(&[8, 0, 0, 0, 1, 9]), (1, Some(Bytes::from_static(&[7, 8]))));
-        assert_eq!(frame.take(&[0, 0, 0, 1, 9]), (5, Some(Bytes::from_static(&[9]))));
     }
 }

@@ -22,13 +22,11 @@ mod disks;
 mod invariants;
 mod network;
 mod node;
-pub(crate) mod paths;
+pub mod paths;
 mod random;
-mod seeds;
+pub mod seeds;
 mod snapshots;
-#[cfg(test)]
-mod tests;
-mod traces;
+pub mod traces;
 
 use std::io;
 use std::time::Duration;
@@ -47,7 +45,7 @@ use seeds::{Outcome, seeds};
 
 /// An intentional fault that a run must detect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fault {
+pub enum Fault {
     /// Flushing a file has no effect.
     FlushDoesNothing,
     /// Flushing a directory has no effect.
@@ -60,13 +58,13 @@ pub(crate) enum Fault {
 
 /// The options of a run.
 #[derive(Clone, Copy, Debug)]
-struct Options {
+pub struct Options {
     /// The number of voters.
-    nodes: usize,
+    pub nodes: usize,
     /// The intentional fault.
-    fault: Option<Fault>,
+    pub fault: Option<Fault>,
     /// Whether there are [`accidents`].
-    has_accidents: bool,
+    pub has_accidents: bool,
 }
 
 macro_rules! counts {
@@ -76,9 +74,9 @@ macro_rules! counts {
     ) => {
         /// The number of events in one or several runs.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-        struct Counts {
-            $($(#[doc = $doc])* $name: u64,)*
-            $($(#[doc = $rare_doc])* $rare: u64,)*
+        pub struct Counts {
+            $($(#[doc = $doc])* pub $name: u64,)*
+            $($(#[doc = $rare_doc])* pub $rare: u64,)*
         }
 
         impl Counts {
@@ -89,7 +87,7 @@ macro_rules! counts {
             }
 
             /// Returns the counts that apply to a run, with their names.
-            fn all(&self, has_accidents: bool) -> Vec<(&'static str, u64)> {
+            pub fn all(&self, has_accidents: bool) -> Vec<(&'static str, u64)> {
                 let mut all = vec![$((stringify!($name), self.$name),)*];
                 if has_accidents {
                     all.extend([$((stringify!($rare), self.$rare),)*]);
@@ -172,7 +170,7 @@ counts! {
 
 /// Why a run failed.
 #[derive(Debug, thiserror::Error)]
-enum Failure {
+pub enum Failure {
     /// A node stopped although its disk had power.
     #[error("node {0} stopped unexpectedly: {1}")]
     Ended(NodeId, QuorumError),
@@ -271,19 +269,19 @@ enum Failure {
 }
 
 /// A run.
-struct Run {
+pub struct Run {
     /// The number of events.
-    counts: Counts,
+    pub counts: Counts,
     /// The trace of each node. After an accident, its victim begins another one.
-    traces: Vec<(NodeId, Vec<u8>)>,
+    pub traces: Vec<(NodeId, Vec<u8>)>,
     /// The accidents and the actions of the operator, one line for each.
-    timeline: Vec<String>,
+    pub timeline: Vec<String>,
     /// The failure, if any.
-    failure: Option<Failure>,
+    pub failure: Option<Failure>,
 }
 
 /// Runs a seed and checks the result.
-fn run(seed: u64, options: Options) -> Run {
+pub fn run(seed: u64, options: Options) -> Run {
     let mutants = match options.fault {
         Some(Fault::Mutant(mutant)) => Mutants::of(&[mutant]),
         _ => Mutants::NONE,

@@ -9,20 +9,20 @@ use kraftig_host::sync::lock;
 use super::{Counts, Options, Run, run};
 
 /// The result of several seeds. It does not depend on the number of threads.
-pub(super) struct Outcome {
+pub struct Outcome {
     /// The number of events in all seeds before the failed one.
-    pub(super) counts: Counts,
+    pub counts: Counts,
     /// The number of these seeds.
-    pub(super) seeds: u64,
+    pub seeds: u64,
     /// The lowest seed that failed, and its run.
-    pub(super) failed: Option<(u64, Run)>,
+    pub failed: Option<(u64, Run)>,
     /// The run, if there was only one seed and it did not fail.
     pub(super) only: Option<(u64, Run)>,
 }
 
 /// Runs `count` seeds from `first` on, until one fails. Calls `progress` with the number of
 /// completed seeds.
-pub(super) fn seeds(
+pub fn seeds(
     first: u64,
     count: u64,
     options: Options,

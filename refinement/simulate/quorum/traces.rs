@@ -109,6 +109,6 @@ pub(super) fn write(directory: &Path, traces: &[(NodeId, Vec<u8>)]) -> io::Resul
 }
 
 /// Returns the name of a node's first trace.
-pub(super) fn trace_name(id: NodeId) -> String {
+pub fn trace_name(id: NodeId) -> String {
     format!("node-{id}.trace")
 }

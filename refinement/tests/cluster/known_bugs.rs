@@ -1,5 +1,6 @@
 //! Shows that the replay finds each known bug of the drivers, by the rule that its entry names.
 
+use std::collections::BTreeSet;
 use std::num::NonZero;
 use std::path::Path;
 use std::sync::Mutex;
@@ -37,15 +38,27 @@ impl<'a> Expected<'a> {
     }
 }
 
+#[test]
+#[ignore = "long: the gate runs it"]
+fn one_known_bug_of_each_scenario_is_found() {
+    let mut seen = BTreeSet::new();
+    let mut is_first = |scenario| seen.insert(scenario);
+    let bugs = all().filter(|bug| Expected::parse(bug.2).scenario.is_some_and(&mut is_first));
+    find_all(bugs.collect());
+}
+
 /// With the variable `MUTANT`, only the bugs whose name or result contains its text are tried.
 #[test]
-#[ignore = "takes minutes; the gate runs it"]
+#[ignore = "long: bash .ci/run --all optimized"]
 fn each_known_bug_of_a_driver_is_found() {
     let filter = std::env::var("MUTANT").unwrap_or_default();
     let bugs = all().filter(|bug| Expected::parse(bug.2).scenario.is_some());
-    let bugs: Vec<_> =
-        bugs.filter(|bug| bug.0.contains(&filter) || bug.2.contains(&filter)).collect();
-    assert!(!bugs.is_empty(), "no known bug of a scenario matches {filter:?}");
+    find_all(bugs.filter(|bug| bug.0.contains(&filter) || bug.2.contains(&filter)).collect());
+}
+
+/// Checks the expected results of these bugs, several at a time.
+fn find_all(bugs: Vec<&(&str, &str, &str)>) {
+    assert!(!bugs.is_empty(), "no known bug of a scenario is selected");
     let (bugs, missed) = (Mutex::new(bugs.into_iter()), Mutex::new(Vec::new()));
     let next = || bugs.lock().unwrap().next();
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get);

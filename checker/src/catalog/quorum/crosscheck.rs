@@ -9,7 +9,7 @@
 use std::fmt::Write as _;
 
 use hashbrown::HashSet;
-use kraftig_checker::engine::{Limits, path, search};
+use kraftig_engine::{Limits, path, search};
 use kraftig_spec::model::quorum::{
     Bounds, Changes, Network, Packed, QuorumModel, Snapshots, Transition,
 };

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use kraftig_checker::runs::{Followed, lifecycle, quorum};
+use crate::runs::{Followed, lifecycle, quorum};
 use serde_json::json;
 
 use super::{Explorer, SearchStatus};

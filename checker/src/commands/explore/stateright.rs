@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use kraftig_checker::os::resident_bytes;
+use kraftig_engine::os::resident_bytes;
 use kraftig_http::Hosts;
 use kraftig_spec::model::{Diagram, FAULTS, Witness};
 use stateright::{Model, Path, Property};

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-use kraftig_checker::runs::{Followed, NotFollowed, Place, lifecycle, quorum};
+use crate::runs::{Followed, NotFollowed, Place, lifecycle, quorum};
 use serde_json::{Map, Value, json};
 
 use super::{Accepted, Rejection, merged};

@@ -3,7 +3,7 @@
 use std::io::Write as _;
 use std::time::{Duration, Instant};
 
-use kraftig_checker::engine::{End, Limits, Stop};
+use kraftig_engine::{End, Limits, Stop};
 
 use crate::arguments::limits;
 
@@ -11,7 +11,7 @@ use crate::arguments::limits;
 pub(super) const INTERRUPTION: &str = "Ctrl-C or a signal";
 
 /// Divides `--time` among the tasks.
-pub(super) struct Clock {
+pub struct Clock {
     started: Instant,
     /// The time for tasks. The rest of `--time` is for freeing memory, and for the report.
     usable: Duration,

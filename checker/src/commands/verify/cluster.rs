@@ -13,7 +13,7 @@ use std::process::{Command, ExitStatus};
 use std::thread::sleep;
 use std::time::Duration;
 
-use kraftig_checker::engine::Stop;
+use kraftig_engine::Stop;
 
 use super::processes::{Group, Process};
 use super::programs::Programs;

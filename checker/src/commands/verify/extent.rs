@@ -60,7 +60,7 @@ fn left_out(complete: &[&Searched], nodes: u8) -> Option<Row> {
 
 /// Returns whether the bounds `larger` allow each behaviour that `smaller` allows: both have the
 /// same flags, and no number is smaller.
-fn includes(larger: &str, smaller: &str) -> bool {
+pub fn includes(larger: &str, smaller: &str) -> bool {
     let (larger, smaller): (Vec<_>, Vec<_>) =
         (larger.split(' ').collect(), smaller.split(' ').collect());
     let is_within = |index: usize| match (larger[index].parse::<u8>(), smaller[index].parse::<u8>())
@@ -69,23 +69,4 @@ fn includes(larger: &str, smaller: &str) -> bool {
         _ => larger[index] == smaller[index],
     };
     larger.len() == smaller.len() && (0..larger.len()).all(is_within)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_larger_bounds_of_the_same_system_include_a_search() {
-        let search = "--nodes 3 --epochs 2 --values 1";
-        assert!(includes("--nodes 3 --epochs 3 --values 1", search));
-        for other in [
-            "--nodes 3 --epochs 4 --values 0",
-            "--nodes 5 --epochs 2 --values 1",
-            "--nodes 3 --epochs 2 --values 1 --assume-pre-votes",
-            "",
-        ] {
-            assert!(!includes(other, search), "{other}");
-        }
-    }
 }

@@ -69,7 +69,7 @@ fn acknowledged(cluster: &Cluster) -> Result<Vec<(u64, String)>, Abort> {
 
 /// Returns the offsets and values in the output of either tool. Other events have no offset, and
 /// the last line may be incomplete.
-fn records(output: &str) -> Vec<(u64, String)> {
+pub fn records(output: &str) -> Vec<(u64, String)> {
     let record = |line: &str| {
         let json: Value = serde_json::from_str(line).ok()?;
         Some((json["offset"].as_u64()?, json["value"].as_str()?.to_owned()))
@@ -78,30 +78,7 @@ fn records(output: &str) -> Vec<(u64, String)> {
 }
 
 /// Returns the offset of the first written record that the output of the consumer lacks.
-fn first_lost(written: &[(u64, String)], output: &str) -> Option<u64> {
+pub fn first_lost(written: &[(u64, String)], output: &str) -> Option<u64> {
     let read: BTreeMap<u64, String> = records(output).into_iter().collect();
     written.iter().find(|(offset, value)| read.get(offset) != Some(value)).map(|it| it.0)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_missing_or_replaced_record_is_lost() {
-        let written = records(
-            r#"{"name":"producer_send_success","offset":0,"value":"0"}
-               {"name":"producer_send_error","value":"1"}
-               {"name":"producer_send_success","offset":2,"value":"2"}
-               {"name":"producer_send_succ"#,
-        );
-        let lost = |values: &[u8]| {
-            let line = |(offset, value)| format!(r#"{{"offset":{offset},"value":"{value}"}}"#);
-            first_lost(
-                &written,
-                &values.iter().enumerate().map(line).collect::<Vec<_>>().join("\n"),
-            )
-        };
-        assert_eq!([lost(&[0, 1, 2]), lost(&[0, 1]), lost(&[0, 1, 3])], [None, Some(2), Some(2)]);
-    }
 }

@@ -75,7 +75,7 @@ const KNOWN_BUGS: [(&str, &str); 4] = [
 ];
 
 /// A step of `verify`.
-pub(super) enum Task {
+pub enum Task {
     Search(Search),
     /// The run of real nodes.
     Run,
@@ -83,13 +83,13 @@ pub(super) enum Task {
 
 /// A search of a model within bounds.
 #[derive(Clone)]
-pub(super) struct Search {
+pub struct Search {
     pub(super) model: &'static Model,
     pub(super) method: Method,
     /// The bounds as flags. Empty for the model's defaults.
-    pub(super) flags: String,
-    pub(super) mutant: Option<&'static str>,
-    pub(super) purpose: Purpose,
+    pub flags: String,
+    pub mutant: Option<&'static str>,
+    pub purpose: Purpose,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -103,7 +103,7 @@ pub(super) enum Method {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Purpose {
+pub enum Purpose {
     /// The search must be complete and clean.
     Required,
     /// The search must be clean as far as it gets.
@@ -129,7 +129,7 @@ impl Search {
     }
 
     /// Creates the search for a command of this file.
-    pub(super) fn parse(command: &str, purpose: Purpose) -> Self {
+    pub fn parse(command: &str, purpose: Purpose) -> Self {
         let (name, rest) = command.split_once(' ').expect("a command has a model");
         let (model, flags) = rest.split_once(' ').expect("a command has flags");
         let method = if name == "live" { Method::Liveness } else { Method::Safety };
@@ -137,7 +137,7 @@ impl Search {
     }
 
     /// Returns the arguments of `kraftig-check` for this search, except for the seeds of walks.
-    pub(super) fn command(&self) -> String {
+    pub fn command(&self) -> String {
         let name = if self.method == Method::Liveness { "live" } else { "check" };
         let mut words = vec![name, self.model.name];
         words.extend(self.flags.split_whitespace());
@@ -164,13 +164,13 @@ impl Search {
 }
 
 /// Returns the known bug of a core that has this name.
-pub(super) fn core_bug(name: &str) -> Option<&'static str> {
+pub fn core_bug(name: &str) -> Option<&'static str> {
     catalog::ALL.iter().find_map(|model| model.mutant(name).ok())
 }
 
 /// Returns the tasks. Those that a clean verdict requires are first. The real run is among them, so
 /// that its nodes do not compete with a search, and that the larger searches can use all time.
-pub(super) fn tasks(
+pub fn tasks(
     nodes: u8,
     with_all_models: bool,
     mutant: Option<&'static str>,
@@ -257,55 +257,4 @@ fn known_bugs(model: &'static Model) -> Result<Vec<Search>, String> {
     found.sort_by_key(|(steps, _)| *steps);
     let live = live.iter().map(|row| search(Method::Liveness, &row.flags.to_line(), row.mutant));
     Ok(found.into_iter().map(|(_, search)| search).chain(live).collect())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::search::instantiate;
-    use super::*;
-
-    fn searches(nodes: u8, with_all_models: bool, mutant: Option<&'static str>) -> Vec<Search> {
-        let search = |task| if let Task::Search(search) = task { Some(search) } else { None };
-        tasks(nodes, with_all_models, mutant).unwrap().into_iter().filter_map(search).collect()
-    }
-
-    #[test]
-    fn the_models_accept_all_bounds() {
-        for search in (1..=5).flat_map(|nodes| searches(nodes, nodes == 1, None)) {
-            assert_eq!(instantiate(&search).err(), None, "{}", search.command());
-        }
-    }
-
-    #[test]
-    fn safety_is_required_with_the_requested_number_of_nodes() {
-        for nodes in 1..=5 {
-            let mut required = searches(nodes, false, None);
-            required.retain(|search| search.purpose == Purpose::Required);
-            for start in [
-                format!("check quorum --nodes {nodes} "),
-                format!("check lifecycle --brokers {nodes} "),
-                "live quorum ".to_owned(),
-                "live lifecycle ".to_owned(),
-            ] {
-                assert!(required.iter().any(|it| it.command().starts_with(&start)), "{start}");
-            }
-            for form in ["--network bag", "--with offline,delays,other-partitions"] {
-                assert!(required.iter().any(|it| it.flags.ends_with(form)), "{form}");
-            }
-        }
-    }
-
-    #[test]
-    fn a_bug_of_a_core_is_first_searched_where_it_shows() {
-        for (name, start) in [
-            ("commits-old-epochs", "check quorum --nodes 3 --epochs 4 "),
-            ("never-checks-quorum", "live quorum --nodes 3 "),
-            ("counts-what-was-sent", "check partition "),
-        ] {
-            let first = searches(1, false, core_bug(name)).remove(0);
-            assert!(first.command().starts_with(start), "{}", first.command());
-            assert!(first.mutant == Some(name) && first.purpose == Purpose::Required);
-        }
-        assert_eq!(core_bug("stores-no-vote"), None);
-    }
 }

@@ -71,7 +71,7 @@ impl Report {
     }
 }
 
-fn table(rows: &[Row]) -> String {
+pub fn table(rows: &[Row]) -> String {
     let heading = ["subject", "check", "result", "size", "bounds, or what was found"];
     let cells = |row: &Row| {
         let name = row.outcome.name();
@@ -106,27 +106,4 @@ fn wrapped(details: &str) -> Vec<String> {
         }
     }
     lines
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::row::Outcome;
-    use super::*;
-
-    #[test]
-    fn columns_are_aligned_and_lists_are_wrapped() {
-        let names = ["NoTruncationBelowHighWatermark"; 3].join(", ");
-        let rows = [
-            Row::new("quorum", "safety", Outcome::Violated, "--nodes 3".to_owned())
-                .with_size(1234, "states"),
-            Row::new("lifecycle", "liveness", Outcome::LeftOut, names),
-        ];
-        let expected = "\
-subject    check     result            size  bounds, or what was found
-quorum     safety    VIOLATED  1,234 states  --nodes 3
-lifecycle  liveness  left out                NoTruncationBelowHighWatermark, NoTruncationBelowHighWatermark,
-                                             NoTruncationBelowHighWatermark
-";
-        assert_eq!(table(&rows), expected);
-    }
 }

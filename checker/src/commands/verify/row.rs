@@ -5,23 +5,23 @@ use serde_json::{Map, Value, json};
 use crate::report::{grouped, singular};
 
 /// The result of one check.
-pub(super) struct Row {
+pub struct Row {
     /// The name of a model, or `server`.
-    pub(super) subject: &'static str,
-    pub(super) check: &'static str,
-    pub(super) outcome: Outcome,
+    pub subject: &'static str,
+    pub check: &'static str,
+    pub outcome: Outcome,
     /// How much was checked, and the unit in the plural.
-    pub(super) size: Option<(u64, &'static str)>,
+    pub size: Option<(u64, &'static str)>,
     /// The bounds, or what was found or left out.
-    pub(super) details: String,
+    pub details: String,
     /// Why this row prevents a clean verdict, if it does.
-    pub(super) problem: Option<String>,
+    pub problem: Option<String>,
     /// Further fields of the JSON.
-    pub(super) fields: Map<String, Value>,
+    pub fields: Map<String, Value>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub enum Outcome {
     /// All states were visited, or all steps of the real run were done.
     Complete,
     Sampled,
@@ -44,7 +44,7 @@ pub(super) enum Outcome {
 }
 
 impl Outcome {
-    pub(super) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::Complete => "complete",
             Self::Sampled => "sampled",
@@ -72,7 +72,7 @@ impl Outcome {
 }
 
 impl Row {
-    pub(super) fn new(
+    pub fn new(
         subject: &'static str,
         check: &'static str,
         outcome: Outcome,
@@ -81,7 +81,8 @@ impl Row {
         Self { subject, check, outcome, size: None, details, problem: None, fields: Map::new() }
     }
 
-    pub(super) fn with_size(self, count: u64, unit: &'static str) -> Self {
+    #[must_use]
+    pub fn with_size(self, count: u64, unit: &'static str) -> Self {
         Self { size: Some((count, unit)), ..self }
     }
 

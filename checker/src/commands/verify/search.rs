@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use kraftig_checker::engine::{End, Limits, Violation};
+use kraftig_engine::{End, Limits, Violation};
 use serde_json::json;
 
 use super::clock::{Clock, INTERRUPTION};
@@ -31,21 +31,21 @@ pub(super) struct Searched {
 }
 
 /// The model of a search.
-pub(super) enum Instantiated {
+pub enum Instantiated {
     /// The model, and the same one without its known bug if it has one.
     Safety(Instance, Option<Arc<dyn AnyModel>>),
     Liveness(LiveInstance),
 }
 
 /// The result of any method.
-struct Explored {
-    subject: Subject,
-    verdict: Verdict,
+pub struct Explored {
+    pub subject: Subject,
+    pub verdict: Verdict,
     /// The number of states, or of walks.
-    count: u64,
+    pub count: u64,
     /// Why the search ended, unless it consists of walks.
-    end: Option<End>,
-    counterexamples: Vec<Counterexample>,
+    pub end: Option<End>,
+    pub counterexamples: Vec<Counterexample>,
 }
 
 pub(super) fn run(search: &Search, clock: &Clock) -> Result<Searched, String> {
@@ -79,7 +79,7 @@ pub(super) fn run(search: &Search, clock: &Clock) -> Result<Searched, String> {
     Ok(Searched { search: search.clone(), row, checked, counterexamples, is_last })
 }
 
-pub(super) fn instantiate(search: &Search) -> Result<Instantiated, String> {
+pub fn instantiate(search: &Search) -> Result<Instantiated, String> {
     let Search { model, flags, mutant, .. } = search;
     let changes = Changes { mutants: mutant.iter().copied().collect(), without: Vec::new() };
     if let Some(live) = model.live.as_ref().filter(|_| search.method == Method::Liveness) {
@@ -90,7 +90,7 @@ pub(super) fn instantiate(search: &Search) -> Result<Instantiated, String> {
 }
 
 /// Visits all states.
-fn check(
+pub fn check(
     Instance { subject, model }: Instance,
     correct: Option<&Arc<dyn AnyModel>>,
     clock: &Clock,
@@ -131,7 +131,7 @@ fn walk(
     })
 }
 
-fn row(search: &Search, explored: &Explored) -> Row {
+pub fn row(search: &Search, explored: &Explored) -> Row {
     let Explored { subject, verdict, count, end, counterexamples } = explored;
     let (unit, seeds) = match search.method {
         Method::Walks => ("walks", format!(" --swarm 0..{count} --depth {WALK_DEPTH}")),
@@ -176,37 +176,4 @@ fn row(search: &Search, explored: &Explored) -> Row {
         .with_size(*count, unit)
         .with_field("command", json!(command))
         .with_field("bounds", subject.bounds_json.clone())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Returns the result of a search with a verdict, and whether it prevents a clean one.
-    fn result_of(name: &'static str, purpose: Purpose) -> (&'static str, bool) {
-        let explored = Explored {
-            subject: Subject::default(),
-            verdict: Verdict::new(name, "", 0),
-            count: 1,
-            end: Some(End::Time),
-            counterexamples: Vec::new(),
-        };
-        let row = row(&Search::parse("check quorum --nodes 3", purpose), &explored);
-        (row.outcome.name(), row.problem.is_some())
-    }
-
-    #[test]
-    fn only_an_additional_search_may_be_incomplete() {
-        assert_eq!(result_of("partial", Purpose::Additional), ("partial", false));
-        assert_eq!(result_of("partial", Purpose::Required), ("partial", true));
-        assert_eq!(result_of("partial", Purpose::KnownBug), ("partial", true));
-        assert_eq!(result_of("violated", Purpose::Additional), ("violated", true));
-        assert_eq!(result_of("vacuous", Purpose::Additional), ("vacuous", true));
-    }
-
-    #[test]
-    fn a_known_bug_must_be_found() {
-        assert_eq!(result_of("violated", Purpose::KnownBug), ("found", false));
-        assert_eq!(result_of("clean", Purpose::KnownBug), ("missed", true));
-    }
 }

@@ -89,7 +89,7 @@ fn not_started(tasks: &[Task], cause: &str) -> Option<Row> {
     (!names.is_empty()).then(|| row.with_problem(format!("checks were left out after {cause}")))
 }
 
-fn verdict(rows: &[Row], nodes: u8, mutant: Option<&str>, is_interrupted: bool) -> Verdict {
+pub fn verdict(rows: &[Row], nodes: u8, mutant: Option<&str>, is_interrupted: bool) -> Verdict {
     let problems = |applies: fn(Outcome) -> bool| {
         let rows = rows.iter().filter(|row| applies(row.outcome));
         let problems: Vec<_> = rows.filter_map(|row| row.problem.as_deref()).collect();
@@ -120,34 +120,4 @@ fn verdict(rows: &[Row], nodes: u8, mutant: Option<&str>, is_interrupted: bool) 
          forms with single messages, which are searched within smaller bounds"
     );
     Verdict::new("clean", &sentence, 0)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn status(outcomes: &[(Outcome, bool)], is_interrupted: bool) -> u8 {
-        let row = |(outcome, has_problem): &(Outcome, bool)| Row {
-            problem: has_problem.then(String::new),
-            ..Row::new("quorum", "safety", *outcome, String::new())
-        };
-        verdict(&outcomes.iter().map(row).collect::<Vec<_>>(), 3, None, is_interrupted).status
-    }
-
-    #[test]
-    fn the_worst_problem_is_the_verdict() {
-        let additional = [(Outcome::Complete, false), (Outcome::Partial, false)];
-        assert_eq!((status(&additional, false), status(&additional, true)), (0, 3));
-        let problems =
-            [(Outcome::LeftOut, true), (Outcome::Vacuous, true), (Outcome::Missed, true)];
-        assert_eq!([1, 2, 3].map(|count| status(&problems[..count], false)), [3, 4, 1]);
-        assert_eq!(status(&problems, true), 1);
-    }
-
-    #[test]
-    fn an_injected_bug_that_is_not_found_is_vacuous() {
-        let status =
-            |is_interrupted| verdict(&[], 3, Some("stores-no-vote"), is_interrupted).status;
-        assert_eq!([false, true].map(status), [4, 3]);
-    }
 }

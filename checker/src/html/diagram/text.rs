@@ -14,7 +14,7 @@ pub(super) fn width(text: &str) -> usize {
 }
 
 /// Wraps a text into lines of at most `max_width` pixels. Nothing is omitted.
-pub(super) fn wrapped(text: &str, max_width: usize) -> Vec<String> {
+pub fn wrapped(text: &str, max_width: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for mut word in text.split_whitespace() {
         if let Some(line) = lines.last_mut()
@@ -48,19 +48,4 @@ fn split_point(word: &str, max_width: usize) -> usize {
         }
     }
     word.len()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn lines_fit_and_omit_nothing() {
-        assert_eq!(wrapped("one two three", 52), ["one two", "three"]);
-        assert_eq!(wrapped("a BeginQuorumEpoch", 90), ["a", "BeginQuorum", "Epoch"]);
-        assert_eq!(wrapped("NOT_ENOUGH", 60), ["NOT_", "ENOUGH"]);
-        assert_eq!(wrapped("abcde", 14), ["ab", "cd", "e"]);
-        assert_eq!(wrapped("äö", 1), ["ä", "ö"]);
-        assert!(wrapped(" ", 50).is_empty());
-    }
 }

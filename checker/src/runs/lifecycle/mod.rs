@@ -12,14 +12,12 @@
 //! | `path.rs` | the path, which has only actions that the model lists |
 
 mod actions;
-mod brokers;
+pub mod brokers;
 mod decisions;
 mod offsets;
 mod order;
 mod path;
 mod requests;
-#[cfg(test)]
-mod tests;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -59,13 +57,14 @@ pub fn run(traces: &[PathBuf]) -> Result<Run<LifecycleModel>, NotFollowed> {
 }
 
 /// What the traces of a cluster show of the lifecycle.
-struct Cluster {
+pub struct Cluster {
     brokers: Vec<Broker>,
     decisions: Decisions,
 }
 
 impl Cluster {
-    fn read(paths: &[PathBuf]) -> Result<Self, NotFollowed> {
+    /// Reads the traces of brokers and controllers.
+    pub fn read(paths: &[PathBuf]) -> Result<Self, NotFollowed> {
         let traces = Traces::find(paths).map_err(not_followed)?;
         let history = history(&traces.controllers).map_err(not_followed)?;
         let Some(first) = history.first() else {
@@ -83,7 +82,8 @@ impl Cluster {
         Ok(Self { brokers, decisions })
     }
 
-    fn widest_bounds(&self) -> Bounds {
+    /// Returns bounds without limits, with the switches that the run needs.
+    pub fn widest_bounds(&self) -> Bounds {
         let mut steps = self.brokers.iter().flat_map(|broker| &broker.steps);
         let mut inputs = self.decisions.mapped.iter().map(|decision| decision.input);
         let mut with = vec![Switch::Offline, Switch::Delays, Switch::OtherPartitions];
@@ -102,13 +102,14 @@ impl Cluster {
     }
 
     /// Follows the run with a model that may lack a kind of actions.
-    fn path(&self, bounds: Bounds, without: Option<ActionKind>) -> Result<Path, NotFollowed> {
+    pub fn path(&self, bounds: Bounds, without: Option<ActionKind>) -> Result<Path, NotFollowed> {
         let mut path = Path::new(bounds, without)?;
         order::follow(&mut path, &self.brokers, &self.decisions.mapped)?;
         Ok(path)
     }
 
-    fn summary(&self, path: &Path) -> Followed {
+    /// Describes a path of the run, with the bounds that it needs.
+    pub fn summary(&self, path: &Path) -> Followed {
         let mut kinds: BTreeMap<_, _> = ActionKind::ALL.map(|kind| (kind.name(), 0)).into();
         let mut controlled_shutdowns = 0;
         for (action, _) in &path.steps {

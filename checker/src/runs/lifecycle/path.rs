@@ -25,7 +25,7 @@ pub(super) fn same<T: PartialEq + Debug>(
     if model == traced { Ok(()) } else { Err((format!("{name} {model:?}"), format!("{traced:?}"))) }
 }
 
-pub(super) struct Path {
+pub struct Path {
     pub(super) model: LifecycleModel,
     /// A kind of actions that is removed from the model.
     without: Option<ActionKind>,

@@ -7,9 +7,7 @@
 
 mod order;
 mod path;
-mod steps;
-#[cfg(test)]
-mod tests;
+pub mod steps;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -51,8 +49,9 @@ pub fn run(traces: &[PathBuf]) -> Result<Run<UnboundedModel>, NotFollowed> {
 }
 
 /// The steps of all voters.
-struct Cluster {
-    model: UnboundedModel,
+pub struct Cluster {
+    /// The model with these voters.
+    pub model: UnboundedModel,
     /// The ids of the voters in ascending order.
     voters: Vec<NodeId>,
     /// The other nodes that have traces.
@@ -62,7 +61,8 @@ struct Cluster {
 }
 
 impl Cluster {
-    fn read(traces: &[PathBuf]) -> Result<Self, NotFollowed> {
+    /// Reads the traces of the quorum.
+    pub fn read(traces: &[PathBuf]) -> Result<Self, NotFollowed> {
         let unreadable = |error: ReplayError| NotFollowed::Unreadable(error.to_string());
         let unmapped = |why: &str| NotFollowed::Unmapped(why.to_owned());
         let mut files = BTreeMap::new();
@@ -93,7 +93,7 @@ impl Cluster {
     }
 
     /// Takes the actions of `model`, and passes each to `visit` with the resulting world.
-    fn follow(
+    pub fn follow(
         &self,
         model: UnboundedModel,
         visit: &mut dyn FnMut(Action, &World),

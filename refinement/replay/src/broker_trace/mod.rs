@@ -72,13 +72,13 @@ pub struct NodeReplayed {
 }
 
 /// The context of a line.
-pub(crate) struct At<'a> {
+pub struct At<'a> {
     /// The node that has written it.
-    pub(crate) node: NodeId,
+    pub node: NodeId,
     /// Its replicas, after the line.
-    pub(crate) replicas: &'a Replicas,
+    pub replicas: &'a Replicas,
     /// Whether the current process writes all kinds of lines. One with format 1 does not.
-    pub(crate) has_all_lines: bool,
+    pub has_all_lines: bool,
 }
 
 /// The parts of the replay besides the replicas. Each receives every line of every node.

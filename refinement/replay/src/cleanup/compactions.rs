@@ -177,7 +177,7 @@ fn check_removed(
 
 /// Checks the purges that a response has `announced`, against those of the `leader` when it was
 /// read. `copied_from` is the offset from which it has records for a follower, if it has any.
-pub(crate) fn check_announcement(
+pub fn check_announcement(
     leader: Option<Purges>,
     announced: Option<Purges>,
     copied_from: Option<Offset>,

@@ -5,13 +5,10 @@
 //! by its function.
 
 mod checkpoints;
-mod compactions;
+pub mod compactions;
 mod deletions;
 mod elections;
 mod starts;
-
-#[cfg(test)]
-mod tests;
 
 use std::collections::HashMap;
 
@@ -69,7 +66,7 @@ deviations! {
 
 /// The logs of all nodes.
 #[derive(Default)]
-pub(crate) struct Cleanup {
+pub struct Cleanup {
     nodes: HashMap<NodeId, Node>,
     elections: HashMap<Key, Elections>,
 }
@@ -112,7 +109,7 @@ struct Reached {
 
 impl Cleanup {
     /// Checks the next line of a node.
-    pub(crate) fn observe(
+    pub fn observe(
         &mut self,
         at: &At<'_>,
         line: &Line,

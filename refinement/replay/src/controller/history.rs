@@ -68,11 +68,11 @@ impl History {
         let mut place = Place { file: file.to_owned(), line: 0, node: NodeId(-1) };
         let mut current: Option<(Epoch, Term)> = None;
         let mut torn = None;
-        while let Some(text) = lines.next()? {
+        while let Some(text) = lines.read_line()? {
             place.line += 1;
             let line = place.line;
             let refused = |why| ReplayError::Refused { file: file.to_owned(), line, why };
-            let record = serde_json::from_str::<TraceRecord>(&text);
+            let record = serde_json::from_slice::<TraceRecord>(text.as_bytes());
             // An incomplete line is valid if a crash follows.
             if let Some(error) = torn.take()
                 && !matches!(record, Ok(TraceRecord::Start { .. } | TraceRecord::Gap))

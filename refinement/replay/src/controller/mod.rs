@@ -22,10 +22,13 @@ mod copies;
 mod history;
 mod log;
 mod process;
-mod responses;
-mod sessions;
+#[doc(hidden)]
+pub mod responses;
+#[doc(hidden)]
+pub mod sessions;
 mod term;
-mod wire;
+#[doc(hidden)]
+pub mod wire;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -181,7 +184,7 @@ impl Controllers {
         let mut place = Place { file: file.to_owned(), line: 0, node: NodeId(-1) };
         let (mut torn, mut commit) = (None, None);
         (self.current, self.process) = (None, None);
-        while let Some(text) = lines.next()? {
+        while let Some(text) = lines.read_line()? {
             place.line += 1;
             let line = place.line;
             let refused = |why| ReplayError::Refused { file: file.to_owned(), line, why };

@@ -16,7 +16,7 @@ use crate::Deviation;
 
 /// The decisions of a process whose responses have not been seen.
 #[derive(Default)]
-pub(super) struct Responses {
+pub struct Responses {
     /// The number of the last decision.
     decisions: u64,
     expected: BTreeMap<u64, Expected>,
@@ -24,7 +24,7 @@ pub(super) struct Responses {
 
 /// The end of some records of an epoch.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Position {
+pub struct Position {
     pub(super) epoch: Epoch,
     pub(super) end: Offset,
 }
@@ -61,12 +61,7 @@ impl Responses {
         self.decisions += 1;
     }
 
-    pub(super) fn decided(
-        &mut self,
-        event: &Event,
-        outcomes: Vec<Outcome>,
-        depends_on: Option<Position>,
-    ) {
+    pub fn decided(&mut self, event: &Event, outcomes: Vec<Outcome>, depends_on: Option<Position>) {
         self.decisions += 1;
         let is_own = matches!(
             event,
@@ -90,7 +85,7 @@ impl Responses {
     }
 
     /// The core releases a response. It does so too early if its driver has omitted an event.
-    pub(super) fn release(&mut self, decision: u64, committed: Offset) -> Result<(), Deviation> {
+    pub fn release(&mut self, decision: u64, committed: Offset) -> Result<(), Deviation> {
         let Some(expected) = self.expected.get_mut(&decision) else { return Ok(()) };
         expected.progress = Progress::Released;
         let end = expected.depends_on.map_or(Offset::ZERO, |position| position.end);
@@ -125,7 +120,7 @@ impl Responses {
     }
 
     /// Checks a response that leaves the controller.
-    pub(super) fn sent(&mut self, after: u64, exchange: &Exchange) -> Result<(), Deviation> {
+    pub fn sent(&mut self, after: u64, exchange: &Exchange) -> Result<(), Deviation> {
         Rule::ResponseIsDecided.checked();
         Rule::EventIsRequested.checked();
         let requested = parts(&exchange.event).unwrap_or_default();
@@ -185,33 +180,4 @@ impl Responses {
 
 fn undecided(outcomes: &[Outcome]) -> Deviation {
     Rule::ResponseIsDecided.broken(format!("the model does not respond {outcomes:?}"))
-}
-
-#[cfg(test)]
-mod tests {
-    use kraftig_spec::controller::{DeleteTopics, TopicRef};
-    use kraftig_spec::types::TopicId;
-
-    use super::*;
-
-    fn deletion(names: &[&str]) -> Event {
-        let topic =
-            |name: &&str| TopicRef { name: Some((*name).to_owned()), topic_id: TopicId::default() };
-        let topics = names.iter().map(topic).collect();
-        Event::DeleteTopics(DeleteTopics { api_version: 5, topics })
-    }
-
-    #[test]
-    fn responses_to_overlapping_requests_leave_in_any_order() {
-        let mut responses = Responses::default();
-        let outcomes = || vec![Outcome::new("a", 0)];
-        for (number, names) in [(1, &["a"][..]), (2, &["a", "invalid"])] {
-            responses.decided(&deletion(names), outcomes(), None);
-            assert!(responses.release(number, Offset::ZERO).is_ok());
-        }
-        for names in [&["a", "invalid"][..], &["a"]] {
-            let exchange = Exchange::of_client(deletion(names), outcomes());
-            assert!(responses.sent(0, &exchange).is_ok(), "{names:?}");
-        }
-    }
 }

@@ -14,10 +14,10 @@ use crate::Deviation;
 const EXPIRY_PAUSE_MS: i64 = 10;
 
 /// The sessions of a process. Times are those of the trace's own clock.
-pub(super) struct BrokerSessions {
+pub struct BrokerSessions {
     timeout_ms: i64,
     /// The sessions after the last decision.
-    pub(super) current: Sessions,
+    pub current: Sessions,
     pub(super) clock_ms: i64,
     elected_ms: i64,
     /// The arrival of the last accepted heartbeat, by broker and broker epoch.
@@ -35,7 +35,7 @@ struct Overdue {
 }
 
 impl BrokerSessions {
-    pub(super) fn new(timeout_ms: i64) -> Self {
+    pub fn new(timeout_ms: i64) -> Self {
         let current = Sessions::new(&Image::default(), timeout_ms, 0);
         Self {
             timeout_ms,
@@ -90,7 +90,7 @@ impl BrokerSessions {
 
     /// The controller looks for an expired session right before each `NoOpRecord`. It may be paused
     /// in between, so only the number of these records shows that it is late.
-    fn require_expiry(&mut self, now_ms: i64) -> Result<(), Deviation> {
+    pub fn require_expiry(&mut self, now_ms: i64) -> Result<(), Deviation> {
         let previous = self.overdue.take();
         let Some(deadline_ms) = self.current.next_deadline_ms() else { return Ok(()) };
         let previous = previous.filter(|it| it.deadline_ms == deadline_ms);
@@ -113,20 +113,5 @@ impl BrokerSessions {
         Rule::ExpiresAfterTimeout.require(silent_ms >= self.timeout_ms, || {
             format!("fences broker {broker} after {silent_ms} of {} ms", self.timeout_ms)
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_session_may_outlast_two_records_after_its_timeout() {
-        let mut sessions = BrokerSessions::new(100);
-        let session = r#"{"epoch":1,"lastContactMs":0,"metadataOffset":0,"hasEnded":false}"#;
-        let current = format!(r#"{{"timeoutMs":100,"brokers":{{"1":{session}}},"stopped":{{}}}}"#);
-        sessions.current = serde_json::from_str(&current).unwrap();
-        let accepted = [50, 100, 5000, 5500, 6000].map(|ms| sessions.require_expiry(ms).is_ok());
-        assert_eq!(accepted, [true, true, true, true, false]);
     }
 }

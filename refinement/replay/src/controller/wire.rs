@@ -39,7 +39,7 @@ const UNDECIDED: [ErrorCode; 2] =
     [ErrorCode::NOT_CONTROLLER, ErrorCode::CLUSTER_AUTHORIZATION_FAILED];
 
 /// A request, and a response that needs a decision.
-pub(super) struct Exchange {
+pub struct Exchange {
     pub(super) event: Event,
     pub(super) outcomes: Vec<Outcome>,
     /// Whether these are all outcomes of the decision. For a client, they are those that state
@@ -91,7 +91,7 @@ impl Exchange {
         Self { event, outcomes, is_complete: true }
     }
 
-    pub(super) fn of_client(event: Event, outcomes: impl IntoIterator<Item = Outcome>) -> Self {
+    pub fn of_client(event: Event, outcomes: impl IntoIterator<Item = Outcome>) -> Self {
         let is_stated = |it: &Outcome| [0, ErrorCode::TOPIC_ALREADY_EXISTS.0].contains(&it.error);
         Self {
             event,

@@ -9,7 +9,7 @@ mod instance;
 mod leaderships;
 mod load;
 mod machines;
-mod timers;
+pub mod timers;
 
 use std::collections::HashMap;
 
@@ -61,7 +61,7 @@ pub(crate) const RESIGNED: &str = "the coordinator has resigned";
 
 /// The coordinators of all nodes.
 #[derive(Default)]
-pub(crate) struct Coordinators {
+pub struct Coordinators {
     nodes: HashMap<NodeId, Process>,
     shared: Shared,
     checked: Checked,

@@ -11,7 +11,7 @@ use super::{Coordinator, Rule};
 use crate::Deviation;
 
 /// The timers that the core has set.
-pub(crate) struct Timers<K> {
+pub struct Timers<K> {
     running: BTreeMap<K, Timer>,
     /// The timers with a known [`Timer::latest`].
     by_latest: BTreeSet<(i64, K)>,
@@ -47,7 +47,7 @@ impl<K> Default for Timers<K> {
 }
 
 impl<K: Clone + Debug + Ord> Timers<K> {
-    pub(crate) fn set(&mut self, key: K, ms: i64) {
+    pub fn set(&mut self, key: K, ms: i64) {
         self.cancel(&key);
         let ms = ms.max(0);
         let earliest = self.round.clock_ms.saturating_add(ms);
@@ -55,7 +55,7 @@ impl<K: Clone + Debug + Ord> Timers<K> {
         self.running.insert(key, Timer { ms, earliest, latest: None });
     }
 
-    pub(crate) fn cancel(&mut self, key: &K) {
+    pub fn cancel(&mut self, key: &K) {
         if let Some(latest) = self.running.remove(key).and_then(|timer| timer.latest) {
             self.by_latest.remove(&(latest, key.clone()));
         }
@@ -107,7 +107,7 @@ impl<K: Clone + Debug + Ord> Timers<K> {
     }
 
     /// Requires that a coordinator that begins to sleep at `clock_ms` wakes up for its timers.
-    pub(crate) fn waits(&self, clock_ms: i64, until_ms: i64) -> Result<(), Deviation> {
+    pub fn waits(&self, clock_ms: i64, until_ms: i64) -> Result<(), Deviation> {
         let recent = self.recent.iter().filter_map(|key| self.running.get_key_value(key));
         let recent = recent.map(|(key, timer)| (clock_ms.saturating_add(timer.ms), key));
         let earlier = self.by_latest.first().map(|(latest, key)| (*latest, key));
@@ -122,22 +122,5 @@ impl<K: Clone + Debug + Ord> Timers<K> {
         for timer in self.running.values_mut() {
             timer.earliest = timer.earliest.saturating_add(ms);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_coordinator_wakes_up_for_the_first_timer() {
-        let mut timers = Timers::default();
-        assert!(timers.waits(10, i64::MAX).is_ok());
-        timers.set("session", 500);
-        timers.set("join", 50);
-        assert!(timers.waits(10, 60).is_ok());
-        assert!(timers.waits(10, 61).is_err());
-        timers.cancel(&"join");
-        assert!(timers.waits(10, 510).is_ok());
     }
 }

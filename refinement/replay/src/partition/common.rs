@@ -19,7 +19,7 @@ type FetchPosition = (Epoch, Offset, Option<Epoch>);
 
 /// The state of a partition across all nodes.
 #[derive(Default)]
-pub(crate) struct Common {
+pub struct Common {
     /// All fetches that each replica could have sent.
     fetch_positions: HashMap<NodeId, BTreeSet<FetchPosition>>,
     /// The leaders by epoch.

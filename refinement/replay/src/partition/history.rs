@@ -22,7 +22,7 @@ pub(crate) const EVERYWHERE: Offset = Offset(i64::MAX);
 /// The known batches of a log. Those from before the trace are unknown, and so are those that a
 /// crash has kept out of it.
 #[derive(Debug, Default)]
-pub(crate) struct History {
+pub struct History {
     /// All batches from `from` to `end`, including those that retention or compaction has removed.
     batches: Vec<StoredBatch>,
     from: Offset,
@@ -89,7 +89,7 @@ impl History {
 
     /// Whether the batch at `offset` is this marker, or is unknown. The trace lacks a batch that a
     /// failing disk has not returned.
-    pub(crate) fn may_have_marker(&self, offset: Offset, producer_id: i64, commits: bool) -> bool {
+    pub fn may_have_marker(&self, offset: Offset, producer_id: i64, commits: bool) -> bool {
         offset < self.from
             || matches!(self.entry_at(offset), Some(Entry::Marker(marker))
                 if marker.producer_id == producer_id && marker.aborts != commits)
@@ -101,14 +101,14 @@ impl History {
     }
 
     /// Returns the aborted transactions in the order of their markers.
-    pub(crate) fn aborted(&self) -> &[AbortedTransaction] {
+    pub fn aborted(&self) -> &[AbortedTransaction] {
         &self.aborted
     }
 
     /// Returns the aborted transactions with a marker at `from` or after that a repair may have
     /// brought back. Compaction removes one without batches from the index, but the log lists it
     /// again once it has verified the marker of a donor that was not compacted so far.
-    pub(super) fn revived(&self, from: Offset) -> &[AbortedTransaction] {
+    pub fn revived(&self, from: Offset) -> &[AbortedTransaction] {
         let all = &self.spliced_aborted;
         &all[all.partition_point(|it| it.last_offset < from.0)..]
     }
@@ -187,13 +187,13 @@ impl History {
     }
 
     /// Notes that the log may differ from the batches before `end`.
-    pub(super) fn rewrite(&mut self, end: Offset) {
+    pub fn rewrite(&mut self, end: Offset) {
         self.unchanged_from = self.unchanged_from.max(end);
     }
 
     /// Notes that the batches of a donor have filled a hole up to `end`. They must be those that
     /// the log had, unless it is compacted.
-    pub(super) fn splice(&mut self, end: Offset) {
+    pub fn splice(&mut self, end: Offset) {
         if self.is_rewritten {
             self.rewrite(end);
             self.aborted_from = self.aborted_from.max(end);
@@ -206,7 +206,7 @@ impl History {
     }
 
     /// Forgets all batches of a log that ends at `end`.
-    pub(super) fn forget(&mut self, end: Offset) {
+    pub fn forget(&mut self, end: Offset) {
         self.batches.clear();
         (self.from, self.end, self.base) = (end, end, None);
         self.unchanged_from = self.unchanged_from.min(end);
@@ -220,7 +220,7 @@ impl History {
     }
 
     /// Adopts the end of the log.
-    pub(super) fn resize(&mut self, log: &ReplicaLog) {
+    pub fn resize(&mut self, log: &ReplicaLog) {
         self.is_rewritten |= log.compacted;
         if !(self.from..=self.end).contains(&log.end) {
             self.forget(log.end);
@@ -233,7 +233,7 @@ impl History {
     }
 
     /// Adds a batch. That of a leader must be the next one of its producer.
-    pub(super) fn append(&mut self, batch: &StoredBatch, is_leader: bool) -> Result<(), Deviation> {
+    pub fn append(&mut self, batch: &StoredBatch, is_leader: bool) -> Result<(), Deviation> {
         let StoredBatch { offset, end, entry, .. } = *batch;
         // Compaction leaves gaps in what a follower receives.
         let is_next = self.end == offset || self.end < offset && !is_leader;
@@ -273,7 +273,7 @@ impl History {
     }
 
     /// Compares what a replica has loaded with a rebuild from the batches, and continues with it.
-    pub(super) fn load(
+    pub fn load(
         &mut self,
         loaded: &Loaded,
         log: &ReplicaLog,
@@ -371,86 +371,5 @@ impl History {
             at_most: Offset(state.last_stable_offset(log.start.0, high_watermark.0)),
             is_exact: high_watermark >= self.loaded_at,
         });
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use kraftig_spec::partition::trace::{Loaded, StoredBatch};
-    use kraftig_spec::producer::{Batch, Entry, Marker};
-    use kraftig_spec::repair::trace::Damage;
-    use kraftig_spec::types::{Epoch, Offset};
-
-    use super::{History, ReplicaLog};
-
-    const ABORT: Entry = Entry::Marker(Marker {
-        producer_id: 7,
-        epoch: 0,
-        aborts: true,
-        coordinator_epoch: 0,
-        timestamp: 0,
-    });
-
-    fn stored(offset: i64, entry: Entry) -> StoredBatch {
-        StoredBatch {
-            offset: Offset(offset),
-            end: Offset(offset + 1),
-            leader_epoch: Epoch(0),
-            crc: 0,
-            timestamp: 0,
-            records: 0,
-            entry: Some(entry),
-        }
-    }
-
-    #[test]
-    fn a_repair_can_bring_back_an_aborted_transaction_that_compaction_has_removed() {
-        let (mut history, mut log) = (History::default(), ReplicaLog::default());
-        let load_nothing = |history: &mut History, log: &ReplicaLog| {
-            let nothing = Loaded {
-                replica: 0,
-                producers: Vec::new(),
-                aborted: Vec::new(),
-                has_failed: false,
-            };
-            assert!(history.load(&nothing, log, &Damage::default()).is_ok());
-            assert_eq!(history.aborted(), []);
-        };
-        log.compacted = true;
-        history.resize(&log);
-        load_nothing(&mut history, &log);
-        let batch = Entry::Batch(Batch {
-            producer_id: 7,
-            epoch: 0,
-            first_sequence: 0,
-            offset_delta: 0,
-            timestamp: 0,
-            is_transactional: true,
-        });
-        for batch in [stored(0, batch), stored(1, ABORT)] {
-            assert!(history.append(&batch, false).is_ok());
-        }
-        log.end = Offset(2);
-        history.rewrite(log.end);
-        load_nothing(&mut history, &log);
-        assert_eq!(history.revived(Offset::ZERO), []);
-
-        history.splice(log.end);
-        load_nothing(&mut history, &log);
-        assert_eq!([0, 1, 2].map(|from| history.revived(Offset(from)).len()), [1, 1, 0]);
-    }
-
-    #[test]
-    fn only_an_untraced_batch_may_be_any_marker() {
-        let mut history = History::default();
-        // The log has grown to 27, and the trace lacks the batch at 26.
-        history.forget(Offset(27));
-        assert!(history.append(&stored(27, ABORT), true).is_ok());
-
-        assert!(history.may_have_marker(Offset(26), 7, true));
-        assert!(history.may_have_marker(Offset(27), 7, false));
-        assert!(!history.may_have_marker(Offset(27), 7, true), "another result");
-        assert!(!history.may_have_marker(Offset(27), 8, false), "another producer");
-        assert!(!history.may_have_marker(Offset(28), 7, false), "beyond the end");
     }
 }

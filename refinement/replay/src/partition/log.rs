@@ -10,16 +10,16 @@ use kraftig_spec::tiering::Lineage;
 use kraftig_spec::types::{Epoch, Offset};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct ReplicaLog {
+pub struct ReplicaLog {
     pub(crate) start: Offset,
     /// The first offset on the disk.
     pub(crate) local_start: Offset,
-    pub(crate) end: Offset,
+    pub end: Offset,
     /// All lower offsets are flushed.
     pub(crate) flushed: Offset,
     pub(crate) safe_end: Offset,
     /// Whether its `cleanup.policy` has `compact`.
-    pub(crate) compacted: bool,
+    pub compacted: bool,
     /// Each leader epoch and its first offset.
     epochs: Vec<(i32, i64)>,
     /// The offsets whose epochs the log only presumes, because it has never had their batches. It
@@ -29,7 +29,7 @@ pub(crate) struct ReplicaLog {
 
 impl ReplicaLog {
     /// Creates the log from a line. If the line contains no epochs, those of `before` are used.
-    pub(crate) fn new(
+    pub fn new(
         summary: LogSummary,
         local_start: Option<Offset>,
         before: Option<&Self>,

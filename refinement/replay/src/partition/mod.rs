@@ -4,10 +4,10 @@
 //! these effects, and the state at a start must be a possible result of the previous run.
 
 mod common;
-mod history;
-mod log;
+pub mod history;
+pub mod log;
 mod rebuild;
-mod replica;
+pub mod replica;
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
@@ -62,16 +62,16 @@ pub enum Durability {
 
 /// A partition: the topic id and the partition index.
 pub(crate) type Key = (TopicId, i32);
-pub(crate) type Partitions = HashMap<Key, Common>;
+pub type Partitions = HashMap<Key, Common>;
 
 /// The replicas of a node.
-pub(crate) struct Replicas {
+pub struct Replicas {
     id: NodeId,
     pub(crate) durability: Durability,
     /// Whether the current process traces what it removes from its logs, and its checkpoints.
-    pub(crate) traces_cleanup: bool,
+    pub traces_cleanup: bool,
     /// Whether it traces damage and its repair.
-    pub(crate) traces_repair: bool,
+    pub traces_repair: bool,
     /// The damage of the replica that is about to be opened, by its number.
     found: HashMap<u64, Damage>,
     /// The same for its local start.
@@ -88,7 +88,7 @@ pub(crate) struct Replicas {
 }
 
 impl Replicas {
-    pub(crate) fn new(id: NodeId, durability: Durability) -> Self {
+    pub fn new(id: NodeId, durability: Durability) -> Self {
         Self {
             id,
             durability,
@@ -135,7 +135,7 @@ impl Replicas {
     }
 
     /// Notes that a test damages a file.
-    pub(crate) fn tamper(&mut self, path: &Path) {
+    pub fn tamper(&mut self, path: &Path) {
         let Some((name, file)) = self.tampered.add(path) else { return };
         for (_, running) in self.open.values_mut().filter(|(_, it)| it.name == name) {
             running.tamper(file);
@@ -143,7 +143,7 @@ impl Replicas {
     }
 
     /// Processes a line.
-    pub(crate) fn record(
+    pub fn record(
         &mut self,
         record: &TraceRecord,
         partitions: &mut Partitions,

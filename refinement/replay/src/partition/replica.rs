@@ -18,7 +18,7 @@ use crate::Deviation;
 use crate::repair::Repair;
 use crate::repair::tampered::{File, Found};
 
-pub(crate) struct Running {
+pub struct Running {
     /// The topic name and partition index.
     pub(crate) name: String,
     directory: DirectoryId,
@@ -40,7 +40,7 @@ pub(crate) struct Running {
     /// The last log, if the replica has none now.
     last: Option<ReplicaLog>,
     /// The change of the log that the last step requested, until a line shows it.
-    pub(crate) pending: Option<Change>,
+    pub pending: Option<Change>,
     /// Whether an append was incomplete: the next line must report the failure.
     cut_short: bool,
     /// The log before its truncation, until it has loaded its producers.
@@ -49,13 +49,13 @@ pub(crate) struct Running {
     before_failed_truncation: Option<ReplicaLog>,
     /// The offsets of a log that replaces a tiered one, until a line shows it. After a failure, the
     /// disk may have it all the same, or an empty log at its start.
-    replacement: Option<Range<Offset>>,
+    pub replacement: Option<Range<Offset>>,
     is_closed: bool,
 }
 
 /// A change of the log that a step requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Change {
+pub enum Change {
     /// Append records up to this offset.
     Append(Offset),
     /// Truncate the log to this offset.
@@ -68,7 +68,7 @@ pub(crate) enum Change {
 
 /// The state of a replica when its node stops.
 #[derive(Debug)]
-pub(crate) struct Disk {
+pub struct Disk {
     directory: DirectoryId,
     log: ReplicaLog,
     batches: History,
@@ -89,7 +89,7 @@ impl Running {
     }
 
     /// Starts a replica, with the state `left` of the previous run if there is one.
-    pub(crate) fn open(
+    pub fn open(
         node: NodeId,
         opened: Opened,
         local_start: Option<Offset>,
@@ -205,7 +205,7 @@ impl Running {
     }
 
     /// Checks the state that the log has restored after a start or a truncation.
-    pub(super) fn load(&mut self, loaded: &Loaded) -> Result<(), Deviation> {
+    pub fn load(&mut self, loaded: &Loaded) -> Result<(), Deviation> {
         let Some(log) = &self.log else { return Ok(()) };
         if log.is_empty() && self.pending == Some(Change::Restart(log.end)) && !loaded.has_failed {
             // The offsets of this log are the same after the restart, so no line has shown them.
@@ -241,11 +241,7 @@ impl Running {
     }
 
     /// Updates the log from a line. `is_mixed` is whether the leader may lack whole epochs.
-    pub(crate) fn look_at(
-        &mut self,
-        log: Option<LogSummary>,
-        is_mixed: bool,
-    ) -> Result<(), String> {
+    pub fn look_at(&mut self, log: Option<LogSummary>, is_mixed: bool) -> Result<(), String> {
         let log = log.map(|log| ReplicaLog::new(log, self.local_start, self.log.as_ref()));
         let mut log = log.transpose()?;
         let (pending, has_failed) = match (self.pending.take(), &log) {
@@ -323,7 +319,7 @@ impl Running {
     }
 
     /// Processes an event. The effects must match the model.
-    pub(crate) fn step(&mut self, line: &Step) -> Result<(), String> {
+    pub fn step(&mut self, line: &Step) -> Result<(), String> {
         self.check_ready(&line.event)?;
         if let Some(Change::Truncate(_) | Change::Restart(_)) = self.pending.take() {
             // It has failed before the offsets have changed, but maybe after segments were removed.
@@ -366,7 +362,7 @@ impl Running {
     }
 
     /// Returns the state if the node stops now, or `None` if the replica never had a log.
-    pub(crate) fn leaves(self) -> Option<Disk> {
+    pub fn leaves(self) -> Option<Disk> {
         let leads = self.replica.is_leader().then(|| self.epoch());
         let log = self.log.or(self.last)?;
         let (log, pending) = match self.before_failed_truncation {
@@ -505,7 +501,7 @@ fn is_all_of(epoch: Option<Epoch>, log: &ReplicaLog, from: Offset) -> Result<(),
 
 impl Disk {
     /// Checks the log and the high watermark of a start. Returns the known batches.
-    fn reopen(
+    pub fn reopen(
         &mut self,
         log: &mut ReplicaLog,
         high_watermark: Offset,
@@ -574,65 +570,5 @@ impl Disk {
         }
         has_same_epochs(log, found)?;
         is_all_of(self.leads.filter(|_| pending.is_none()), found, log.end)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::{Value, from_value, json};
-
-    use super::*;
-
-    fn log(end: i64) -> Value {
-        json!({"start": 0, "end": end, "flushed": 0, "safeEnd": 0, "epochs": [[0, 0]]})
-    }
-
-    fn open(left: Option<&mut Disk>) -> Result<Running, String> {
-        let id = "EREREREREREREREREREBAA";
-        let opened = json!({
-            "replica": 0, "topic": "t", "topicId": id, "partition": 0, "directory": id,
-            "highWatermark": 0, "log": log(5),
-        });
-        Running::open(NodeId(1), from_value(opened).unwrap(), None, left, Found::default(), true)
-    }
-
-    #[test]
-    fn a_failed_truncation_may_have_removed_flushed_records() {
-        let mut running = open(None).unwrap();
-        running.pending = Some(Change::Append(Offset(8)));
-        let flushed = json!({"start": 0, "end": 8, "flushed": 8, "safeEnd": 8, "epochs": [[0, 0]]});
-        running.look_at(Some(from_value(flushed).unwrap()), false).unwrap();
-        running.pending = Some(Change::Truncate(Offset(3)));
-        let failure = json!({"replica": 0, "event": "notAppended"});
-        running.step(&from_value(failure).unwrap()).unwrap();
-        assert!(open(running.leaves().as_mut()).is_ok());
-    }
-
-    #[test]
-    fn an_interrupted_bootstrap_leaves_the_old_log_an_empty_one_or_the_new_one() {
-        let may_find = |start: i64, local_start: i64, end: i64| {
-            let mut running = open(None).unwrap();
-            running.pending = Some(Change::Bootstrap { start: Offset(2), end: Offset(9) });
-            running.replacement = Some(Offset(2)..Offset(9));
-            let log = json!({"start": start, "end": end, "flushed": end, "safeEnd": end});
-            let local_start = Some(Offset(local_start));
-            let mut log = ReplicaLog::new(from_value(log).unwrap(), local_start, None).unwrap();
-            running.leaves().unwrap().reopen(&mut log, Offset::ZERO, &Found::default()).is_ok()
-        };
-        assert!(may_find(0, 0, 5) && may_find(2, 2, 2) && may_find(2, 9, 9));
-        assert!(!may_find(9, 9, 9), "the remote records are lost");
-        assert!(!may_find(2, 7, 7));
-    }
-
-    #[test]
-    fn only_a_failed_truncation_may_leave_its_records_on_the_disk() {
-        for has_failed in [false, true] {
-            let mut running = open(None).unwrap();
-            running.pending = Some(Change::Truncate(Offset(3)));
-            running.look_at(Some(from_value(log(3)).unwrap()), false).unwrap();
-            let loaded = json!({"replica": 0, "hasFailed": has_failed});
-            running.load(&from_value(loaded).unwrap()).unwrap();
-            assert_eq!(open(running.leaves().as_mut()).is_ok(), has_failed);
-        }
     }
 }

@@ -7,7 +7,7 @@ use kraftig_spec::types::{Offset, SnapshotId};
 use super::disk::{Content, Disk};
 
 /// The data to undo the last effect on the disk.
-pub(super) enum Before {
+pub enum Before {
     Election(ElectionState),
     Appended {
         batches: usize,
@@ -33,7 +33,7 @@ pub(super) enum Before {
 }
 
 impl Before {
-    pub(super) fn of(effect: &Effect<u32>, disk: &Disk) -> Option<Self> {
+    pub fn of(effect: &Effect<u32>, disk: &Disk) -> Option<Self> {
         match effect {
             Effect::WriteElectionState { .. } => Some(Self::Election(disk.election)),
             Effect::Append { .. } => {
@@ -54,7 +54,7 @@ impl Before {
     }
 
     /// Returns the disks on which the effect that has resulted in `disk` is not complete.
-    pub(super) fn incomplete(self, disk: &Disk) -> Vec<Disk> {
+    pub fn incomplete(self, disk: &Disk) -> Vec<Disk> {
         // A log without files begins at offset 0, wherever the removed ones began.
         let without_files = matches!(self, Self::Replaced { .. }).then(|| Disk {
             log: Vec::new(),
@@ -87,32 +87,5 @@ impl Before {
             }
         }
         disk
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use kraftig_spec::quorum::{LogSummary, Restored};
-    use kraftig_spec::types::Epoch;
-
-    use super::*;
-
-    #[test]
-    fn only_an_interrupted_replacement_leaves_no_log() {
-        let snapshot = |end| SnapshotId { end: Offset(end), epoch: Epoch(1) };
-        let (start, latest) = (snapshot(5), snapshot(9));
-        let restored = |start: SnapshotId| {
-            let log = LogSummary { start, latest, end: start.end, ..LogSummary::default() };
-            Restored { log, ..Restored::default() }
-        };
-        let may_leave_no_log = |effect: Effect<u32>| {
-            let mut disk = Disk::found(&restored(start));
-            let before = Before::of(&effect, &disk).unwrap();
-            disk.apply(&effect, &[]);
-            let found = restored(SnapshotId::NONE);
-            before.incomplete(&disk).iter().any(|disk| disk.why_not_after_crash(&found).is_none())
-        };
-        assert!(may_leave_no_log(Effect::ReplaceLog { snapshot: latest }));
-        assert!(!may_leave_no_log(Effect::InstallSnapshot { snapshot: latest }));
     }
 }

@@ -9,7 +9,8 @@
 //! as the messages in it have been sent. Every such order is a possible order of the cluster's
 //! events, so the properties must hold in each.
 
-mod before;
+#[doc(hidden)]
+pub mod before;
 mod messages;
 mod node;
 

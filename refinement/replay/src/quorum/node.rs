@@ -85,7 +85,7 @@ impl Node {
 
     /// Reads the next line.
     pub(super) fn read(&mut self) -> Result<(), ReplayError> {
-        let line = self.lines.next()?;
+        let line = self.lines.read_line()?;
         self.next = line.map(|line| parse_line(line.as_bytes()).map_err(|error| error.to_string()));
         Ok(())
     }

@@ -4,10 +4,7 @@
 //! traces the damage that it has noticed. What it cannot have noticed yet is known only if the test
 //! that has [tampered] with a file has noted that.
 
-pub(crate) mod tampered;
-
-#[cfg(test)]
-mod tests;
+pub mod tampered;
 
 use std::ops::Range;
 
@@ -211,7 +208,7 @@ impl Repair {
 }
 
 /// Checks a response with the batches up to `end`, for a read of a log with `holes` at `from`.
-pub(crate) fn check_read(holes: &Holes, from: Offset, end: Offset) -> Result<(), Deviation> {
+pub fn check_read(holes: &Holes, from: Offset, end: Offset) -> Result<(), Deviation> {
     if holes.is_empty() {
         return Ok(());
     }

@@ -78,7 +78,7 @@ impl File {
 
 /// What may explain the state in which a replica is opened.
 #[derive(Debug, Default)]
-pub(crate) struct Found {
+pub struct Found {
     /// What the node has noticed.
     pub(crate) damage: Damage,
     files: Vec<File>,

@@ -8,7 +8,7 @@
 //! A change takes time to reach each part of a node. Until then, both values are right.
 
 mod brokers;
-mod sources;
+pub mod sources;
 mod topics;
 
 use std::collections::{BTreeMap, HashMap};

@@ -15,7 +15,7 @@ pub(super) type Version = usize;
 /// The values of a key, each with its first version.
 type Values = Vec<(Version, Option<String>)>;
 
-pub(super) struct Sources {
+pub struct Sources {
     /// The name of the node as a resource.
     node: String,
     properties: BTreeMap<String, String>,
@@ -31,13 +31,13 @@ pub(super) struct Sources {
 
 /// The sources in one version.
 #[derive(Clone, Copy)]
-pub(super) struct View<'a> {
+pub struct View<'a> {
     sources: &'a Sources,
     version: Version,
 }
 
 impl Sources {
-    pub(super) fn new(node: NodeId, properties: BTreeMap<String, String>) -> Self {
+    pub fn new(node: NodeId, properties: BTreeMap<String, String>) -> Self {
         Self {
             node: node.0.to_string(),
             properties,
@@ -49,7 +49,7 @@ impl Sources {
     }
 
     /// Adds a version.
-    pub(super) fn change(&mut self, end: Offset, changes: &[Change]) {
+    pub fn change(&mut self, end: Offset, changes: &[Change]) {
         self.ends.push(end);
         for Change { resource_type, resource, key, value } in changes {
             let resources = self.configs.entry(*resource_type).or_default();
@@ -62,7 +62,7 @@ impl Sources {
         self.applied.push((position, self.ends.len()));
     }
 
-    pub(super) fn applied_to_groups(&mut self, end: Offset, position: u64) {
+    pub fn applied_to_groups(&mut self, end: Offset, position: u64) {
         self.applied_to_groups.push((position, self.ends.partition_point(|it| *it <= end)));
     }
 
@@ -72,7 +72,7 @@ impl Sources {
     }
 
     /// Returns the oldest version that a group can have in a round after a position.
-    pub(super) fn applied_to_groups_before(&self, position: u64) -> Version {
+    pub fn applied_to_groups_before(&self, position: u64) -> Version {
         last_before(&self.applied_to_groups, position)
     }
 
@@ -85,7 +85,7 @@ impl Sources {
 
     /// Requires that each used value is the `expected` one in some version from `oldest` on. A key
     /// without an expected value is one of a later release.
-    pub(super) fn require(
+    pub fn require(
         &self,
         rule: Rule,
         oldest: Version,

@@ -18,15 +18,15 @@ use crate::repair::DAMAGED;
 
 /// The states of a process.
 #[derive(Default)]
-pub(super) struct Leaders {
-    by_number: HashMap<u64, Leader>,
+pub struct Leaders {
+    pub by_number: HashMap<u64, Leader>,
     /// The number of the last state of each share partition.
     newest: HashMap<Key, u64>,
     /// The states that the last step of the sessions has named, each with a member.
     released: Vec<(u64, MemberId)>,
 }
 
-pub(super) struct Leader {
+pub struct Leader {
     pub(super) key: Key,
     /// The position of its creation.
     pub(super) created_at: u64,
@@ -38,11 +38,11 @@ pub(super) struct Leader {
     /// A member whose session has ended without a step of this state.
     unreleased: Option<MemberId>,
     /// The time for which the core has set the timer, until it fires.
-    timer_ms: Option<i64>,
+    pub timer_ms: Option<i64>,
 }
 
 impl Leaders {
-    pub(super) fn create(
+    pub fn create(
         &mut self,
         number: u64,
         key: &Key,
@@ -80,7 +80,7 @@ impl Leaders {
     }
 
     /// Requires that a state wakes up for its timer.
-    pub(super) fn waits(&self, number: u64, until_ms: Option<i64>) -> Result<(), Deviation> {
+    pub fn waits(&self, number: u64, until_ms: Option<i64>) -> Result<(), Deviation> {
         let leader = self.by_number.get(&number).ok_or_else(|| invalid("wait"))?;
         let Some(at_ms) = leader.timer_ms else { return Ok(()) };
         let why = || format!("a lock expires at {at_ms} ms, and it sleeps until {until_ms:?}");
@@ -245,21 +245,4 @@ fn check_aborted(fetch: &Fetch, running: &Running) -> Result<(), Deviation> {
     Rule::ShareFetchSeesLog.require(holds, || {
         format!("a fetch has the aborted transactions {listed:?}, and the log {required:?}")
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use kraftig_spec::types::TopicId;
-
-    use super::*;
-
-    #[test]
-    fn a_share_partition_wakes_up_for_its_locks() {
-        let mut leaders = Leaders::default();
-        leaders.create(0, &Key::new("group".into(), TopicId::default(), 0), 0, true, 0);
-        assert!(leaders.waits(0, None).is_ok());
-        leaders.by_number.get_mut(&0).unwrap().timer_ms = Some(100);
-        let accepted = [None, Some(101), Some(100)].map(|until| leaders.waits(0, until).is_ok());
-        assert_eq!(accepted, [false, false, true]);
-    }
 }

@@ -15,24 +15,24 @@ use super::{Rule, name, require_effects};
 use crate::Deviation;
 
 #[derive(Default)]
-pub(super) struct Members {
+pub struct Members {
     sessions: session::State,
     /// The positions at which a session has served requests with an epoch, until their responses. A
     /// member that opens its session again repeats the epochs, while an old request may be pending.
-    served: HashMap<(session::Key, i32), Vec<u64>>,
+    pub served: HashMap<(session::Key, i32), Vec<u64>>,
     /// The request that each session has served last, until its response.
-    unresponded: HashMap<session::Key, Unresponded>,
+    pub unresponded: HashMap<session::Key, Unresponded>,
     /// The acknowledgements that a state has not answered, with their positions.
     unanswered: HashMap<(u64, Caller), (Acknowledge, u64)>,
     decisions: HashMap<(Key, MemberId), Decisions>,
 }
 
-struct Unresponded {
-    position: u64,
+pub struct Unresponded {
+    pub position: u64,
     /// Whether the previous request had its response, so that all acquisitions are for this one.
-    is_alone: bool,
+    pub is_alone: bool,
     /// The share partition of each step that has acquired records since.
-    acquired: Vec<Key>,
+    pub acquired: Vec<Key>,
 }
 
 /// The results of steps that no response has had, with the positions of these steps.
@@ -118,7 +118,7 @@ impl Members {
     }
 
     /// Checks the response to a request that has arrived at the position `since`.
-    pub(super) fn responded(
+    pub fn responded(
         &mut self,
         served: &Served,
         batches: &[(Partition, Vec<StoredBatch>)],
@@ -211,27 +211,4 @@ impl Delivery {
 fn take<T>(decisions: &mut Vec<(T, u64)>, since: u64, matches: impl Fn(&T) -> bool) -> Option<T> {
     let index = decisions.iter().position(|(it, position)| *position > since && matches(it))?;
     Some(decisions.remove(index).0)
-}
-
-#[cfg(test)]
-mod tests {
-    use kraftig_spec::types::TopicId;
-
-    use super::*;
-
-    #[test]
-    fn a_late_response_does_not_answer_the_same_epoch_of_a_later_session() {
-        let session = session::Key::new("group".into(), "member".into());
-        let mut members = Members::default();
-        members.served.insert((session.clone(), 1), vec![10, 20]);
-        let acquired = vec![Key::new("group".into(), TopicId::default(), 0)];
-        let request = Unresponded { position: 20, is_alone: true, acquired };
-        members.unresponded.insert(session.clone(), request);
-        let (acknowledged, acquired, failed) = Default::default();
-        let without_records =
-            Served { session, epoch: 1, acknowledged, acquired, failed, lock_ms: 0 };
-        assert!(members.responded(&without_records, &[], 9).is_ok());
-        let deviation = members.responded(&without_records, &[], 19).unwrap_err();
-        assert!(format!("{deviation:?}").contains("lacks acquired records"));
-    }
 }

@@ -102,16 +102,16 @@ fn write(data: &PartitionData) -> Write {
 }
 
 /// A `ShareFetch` or a `ShareAcknowledge` whose response has no error for the whole request.
-pub(super) struct Served {
-    pub(super) session: session::Key,
-    pub(super) epoch: i32,
+pub struct Served {
+    pub session: session::Key,
+    pub epoch: i32,
     /// The acknowledgements that have succeeded.
-    pub(super) acknowledged: Vec<(Key, Acknowledge)>,
-    pub(super) acquired: Vec<(Key, Vec<AcquiredRecords>)>,
+    pub acknowledged: Vec<(Key, Acknowledge)>,
+    pub acquired: Vec<(Key, Vec<AcquiredRecords>)>,
     /// The partitions whose fetch has failed.
-    pub(super) failed: Vec<Key>,
+    pub failed: Vec<Key>,
     /// The lock duration that the response announces.
-    pub(super) lock_ms: i32,
+    pub lock_ms: i32,
 }
 
 /// Returns a [`Served`] without acquired records. `$error` names the field of a partition that has

@@ -6,9 +6,9 @@
 //! [`answers`]).
 
 mod answers;
-mod leaders;
-mod members;
-mod messages;
+pub mod leaders;
+pub mod members;
+pub mod messages;
 mod records;
 mod states;
 

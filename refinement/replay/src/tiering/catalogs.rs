@@ -7,7 +7,7 @@ use kraftig_spec::tiering::{Catalog, Lineage, Record, RemoteSegment, SegmentId};
 
 /// The results of each prefix of the traced records.
 #[derive(Default)]
-pub(super) struct Catalogs {
+pub struct Catalogs {
     /// The oldest one that explains all decisions so far. No later decision has an older one.
     oldest: Catalog,
     /// The records after it. `None` where the loading begins again.
@@ -20,7 +20,7 @@ pub(super) struct Catalogs {
 }
 
 impl Catalogs {
-    pub(super) fn add(&mut self, record: &Record) {
+    pub fn add(&mut self, record: &Record) {
         // A segment is added only once.
         if let Record::Added(segment) = record
             && !self.added.insert(segment.id)
@@ -36,7 +36,7 @@ impl Catalogs {
     }
 
     /// Returns whether a catalog `explains` a decision, and drops those before it.
-    pub(super) fn find(&mut self, explains: &dyn Fn(&Catalog) -> bool) -> bool {
+    pub fn find(&mut self, explains: &dyn Fn(&Catalog) -> bool) -> bool {
         while !explains(&self.oldest) {
             match self.later.pop_front() {
                 Some(Some(record)) => _ = self.oldest.apply(record),

@@ -4,11 +4,8 @@
 //! trace does not show which of the records that the node has read were in its catalog, so
 //! [`catalogs`] searches for them.
 
-mod catalogs;
+pub mod catalogs;
 mod decisions;
-
-#[cfg(test)]
-mod tests;
 
 use std::collections::HashMap;
 
@@ -39,7 +36,7 @@ deviations! {
 
 /// The current processes of all nodes.
 #[derive(Default)]
-pub(crate) struct Tiering(HashMap<NodeId, Process>);
+pub struct Tiering(HashMap<NodeId, Process>);
 
 #[derive(Default)]
 struct Process {
@@ -61,7 +58,7 @@ struct LocalStart {
 
 impl Tiering {
     /// Checks the next line of a node.
-    pub(crate) fn observe(&mut self, at: &At<'_>, line: &Line) -> Result<(), Deviation> {
+    pub fn observe(&mut self, at: &At<'_>, line: &Line) -> Result<(), Deviation> {
         let Line::Partition(record) = line else { return Ok(()) };
         let process = self.0.entry(at.node).or_default();
         match record {

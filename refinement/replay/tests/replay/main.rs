@@ -5,5 +5,6 @@ mod controller;
 mod partition;
 mod recorded;
 mod settings;
+mod units;
 
 use changed_lines::{numbers, with};

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// A bug of all nodes, for a whole run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Bug(String);
+pub struct Bug(String);
 
 const OF_DISKS: [(&str, Fault); 2] = [
     ("flush-does-nothing", Fault::FlushDoesNothing),
@@ -25,14 +25,14 @@ pub(super) struct Known {
 
 /// Returns the known bugs of the drivers.
 pub(super) fn known() -> impl Iterator<Item = Known> {
-    let all = kraftig_refinement::known_bugs::all();
+    let all = crate::known_bugs::all();
     all.map(|&(name, description, expected)| Known { name, description, expected })
 }
 
 impl Bug {
     /// Returns the bug of the drivers, of the disks, or of the core `cleanup` or `repair` with this
     /// name.
-    pub(crate) fn named(name: &str) -> Option<Self> {
+    pub fn named(name: &str) -> Option<Self> {
         let mut names = known().map(|bug| bug.name).chain(OF_DISKS.map(|(name, _)| name));
         let is_known = names.any(|known| known == name)
             || cleanup::Mutant::named(name).is_some()
@@ -46,7 +46,7 @@ impl Bug {
 
     /// Enables a bug of the drivers for the rest of this process.
     pub(super) fn enable_in_drivers(&self) {
-        kraftig_refinement::known_bugs::enable(&self.0);
+        crate::known_bugs::enable(&self.0);
     }
 
     /// Runs `work` with this bug enabled in the current thread, if it is one of a core.

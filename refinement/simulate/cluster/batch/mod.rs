@@ -6,7 +6,7 @@
 //! its [files].
 //! [`known_bugs`] runs a batch for each [bug] of the drivers.
 
-mod bug;
+pub mod bug;
 mod child;
 mod entropy;
 mod failure;
@@ -16,11 +16,11 @@ mod job;
 mod known_bugs;
 mod limits;
 mod logs;
-mod parallel;
+pub mod parallel;
 mod report;
-mod rules;
+pub mod rules;
 mod seeds;
-mod shrink;
+pub mod shrink;
 mod traces;
 
 use std::io::{self, Write as _};
@@ -32,7 +32,7 @@ use crate::Cli;
 use crate::output::{self, Progress};
 pub(crate) use bug::Bug;
 use failure::Failure;
-pub(super) use failure::RULES;
+pub use failure::RULES;
 pub(crate) use flags::Flags;
 use flags::Options;
 use job::{Job, Run};

@@ -47,7 +47,7 @@ pub(super) fn in_order<T: Send>(
 }
 
 /// Returns the lowest index below `count` for which `find` has a result, with that result.
-pub(super) fn find_first<T: Send>(
+pub fn find_first<T: Send>(
     count: u64,
     threads: u64,
     find: impl Fn(u64) -> Result<Option<T>, String> + Sync,
@@ -57,24 +57,4 @@ pub(super) fn find_first<T: Send>(
         first = found.map(|found| (index, found));
     })?;
     Ok(first)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_lowest_index_wins_even_if_it_ends_last() {
-        let (done, wait) = mpsc::channel();
-        let wait = std::sync::Mutex::new(wait);
-        let first = find_first(100, 4, |index| {
-            match index {
-                5 => wait.lock().unwrap().recv().unwrap(),
-                7 => done.send(()).unwrap(),
-                _ => return Ok(None),
-            }
-            Ok(Some(index * 10))
-        });
-        assert_eq!(first, Ok(Some((5, 50))));
-    }
 }

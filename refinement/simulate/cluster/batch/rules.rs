@@ -10,10 +10,10 @@ use crate::cluster::cases;
 
 /// The cases by the names of the rules. Both kinds of rules may use the same name.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Rules {
+pub struct Rules {
     /// The rules of histories, panics and progress.
-    pub(super) simulation: Cases,
-    pub(super) replay: Cases,
+    pub simulation: Cases,
+    pub replay: Cases,
 }
 
 impl Rules {
@@ -37,7 +37,7 @@ impl Rules {
     }
 
     /// Returns the rules that have excused more than this share of their cases.
-    pub(super) fn excusing_more_than(&self, percent: u64) -> Vec<String> {
+    pub fn excusing_more_than(&self, percent: u64) -> Vec<String> {
         let mut names = Vec::new();
         for (cases, suffix) in [(&self.simulation, ""), (&self.replay, " (replay)")] {
             let rules = cases.rules().filter(|(_, it)| it.excused_per_mille() > 10 * percent);
@@ -47,7 +47,7 @@ impl Rules {
     }
 
     /// Writes a row for each rule that has excused a case, and lists the others.
-    pub(super) fn write(&self, text: &mut String) -> fmt::Result {
+    pub fn write(&self, text: &mut String) -> fmt::Result {
         write_cases(text, "the simulation", &self.simulation)?;
         write_cases(text, "trace replay", &self.replay)
     }
@@ -74,42 +74,4 @@ fn write_cases(text: &mut String, title: &str, all: &Cases) -> fmt::Result {
     list(text, "all checked", strict)?;
     list(text, "no case", unused)?;
     if excusing == Cases::default() { Ok(()) } else { write!(text, "{excusing}") }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn example() -> Rules {
-        let mut rules = Rules::default();
-        for (name, checked, excused) in [("A", 7, 0), ("B", 0, 0), ("C", 95, 5), ("D", 94, 5)] {
-            rules.simulation.add_checked(name, checked);
-            rules.simulation.add_excused(name, "a gap", excused);
-        }
-        rules
-    }
-
-    #[test]
-    fn a_rule_may_excuse_exactly_the_limit() {
-        let mut rules = example();
-        rules.replay.add_excused("A", "a gap", 1);
-        assert_eq!(rules.excusing_more_than(5), ["D", "A (replay)"]);
-        assert!(rules.excusing_more_than(100).is_empty());
-    }
-
-    #[test]
-    fn only_a_rule_with_an_excuse_has_a_row() {
-        let mut text = String::new();
-        example().write(&mut text).unwrap();
-        let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
-        let expected = [
-            "The cases of the rules of the simulation:",
-            "all checked A 7",
-            "no case B",
-            "rule checked excused",
-            "C 95 5 5.0 %: a gap (5)",
-            "D 94 5 5.1 %: a gap (5)",
-        ];
-        assert_eq!(text.trim().lines().map(words).collect::<Vec<_>>(), expected);
-    }
 }

@@ -23,7 +23,7 @@ const CRC_BYTES: usize = 4;
 
 /// A kind of file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum FileKind {
+pub enum FileKind {
     Segment,
     /// An index of offsets or of timestamps.
     Index,
@@ -92,7 +92,7 @@ impl FileKind {
 
 /// What happens to a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Harm {
+pub enum Harm {
     /// One bit changes.
     Flip,
     Cut,
@@ -104,7 +104,7 @@ pub(super) enum Harm {
 
 /// The state of a broker whose file is damaged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum State {
+pub enum State {
     Running,
     Crashed,
     /// It has shut down cleanly.
@@ -113,7 +113,7 @@ pub(super) enum State {
 
 /// What a damage can cost its broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Cost {
+pub enum Cost {
     /// Only records that all other replicas have.
     SharedRecords,
     /// Also later ones, at its next start or for a new copy of the log. It counts like a broker
@@ -123,22 +123,22 @@ pub(super) enum Cost {
 
 /// The damage of a file, before it is [applied](Self::apply).
 #[derive(Debug)]
-pub(super) struct Damage {
-    pub(super) path: PathBuf,
+pub struct Damage {
+    pub path: PathBuf,
     pub(super) kind: FileKind,
-    pub(super) harm: Harm,
+    pub harm: Harm,
     pub(super) cost: Cost,
     /// The segment, if the file is one.
     pub(super) segment: Option<Segment>,
     /// The new content.
-    content: Vec<u8>,
+    pub content: Vec<u8>,
     /// The position of a flipped bit's byte.
     position: usize,
 }
 
 impl Damage {
     /// Changes the file durably. A process that has it open sees the change, unless it is removed.
-    pub(super) fn apply(&self) -> Result<(), DiskError> {
+    pub fn apply(&self) -> Result<(), DiskError> {
         if self.harm == Harm::Remove {
             disk::remove(&self.path)?;
             return self.path.parent().map_or(Ok(()), disk::sync_dir);
@@ -164,28 +164,24 @@ impl fmt::Display for Damage {
 }
 
 /// A replica that is about to be damaged.
-pub(super) struct Victim {
-    pub(super) replica: Replica,
+pub struct Victim {
+    pub replica: Replica,
     /// Its files at an earlier time.
-    pub(super) older: Files,
-    pub(super) state: State,
+    pub older: Files,
+    pub state: State,
     /// The offset up to which all other replicas have its history.
-    pub(super) shared_end: i64,
+    pub shared_end: i64,
     /// Whether the cluster has eligible leader replicas. Without them, a partition waits for an
     /// operator if the last member of its ISR loses its end.
-    pub(super) has_elr: bool,
+    pub has_elr: bool,
     /// Whether its topic purges tombstones and markers. A hole may then need a new copy of the log,
     /// for which the replica drops all of its records.
-    pub(super) purges: bool,
+    pub purges: bool,
 }
 
 impl Victim {
     /// Returns a random damage among those that the caller `accepts`.
-    pub(super) fn choose(
-        &self,
-        random: &mut Rng,
-        accepts: &dyn Fn(&Damage) -> bool,
-    ) -> Option<Damage> {
+    pub fn choose(&self, random: &mut Rng, accepts: &dyn Fn(&Damage) -> bool) -> Option<Damage> {
         use Harm::{Cut, Empty, Flip, Remove, Revert};
         let (mut kinds, mut harms) = (FileKind::WEIGHTED, [Flip, Flip, Cut, Empty, Remove, Revert]);
         random.shuffle(&mut kinds);
@@ -240,7 +236,7 @@ impl Victim {
     }
 
     /// Returns `None` if the guarantees do not cover this damage.
-    fn cost(&self, path: &Path, kind: FileKind, harm: Harm) -> Option<Cost> {
+    pub fn cost(&self, path: &Path, kind: FileKind, harm: Harm) -> Option<Cost> {
         let (is_running, is_stopped) = (self.state == State::Running, self.state == State::Stopped);
         let only_shortens = !matches!(harm, Harm::Flip | Harm::Revert);
         let may_lose_log = self.has_elr && self.replica.end() <= self.shared_end;
@@ -309,75 +305,4 @@ fn start_lines(manifest: &[u8]) -> Vec<&[u8]> {
     let keys = ["start: ", "log_start: ", "restart_at: "];
     let is_start = |line: &&[u8]| keys.iter().any(|key| line.starts_with(key.as_bytes()));
     manifest.split(|byte| *byte == b'\n').filter(is_start).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use kraftig_log::disk::simulated::Disk;
-    use kraftig_wire::batch::BatchBuilder;
-
-    use super::*;
-
-    fn path(base: i64) -> PathBuf {
-        PathBuf::from(format!("/damaged/t-0/{base:020}.log"))
-    }
-
-    /// Returns a replica with three segments of one record each. Only the first one is flushed.
-    fn victim(state: State, shared_end: i64) -> Victim {
-        let mut files = Files::new();
-        for base in 0..3 {
-            let mut batch = BatchBuilder::new(base, 0, 0);
-            batch.push(None, Some(&b"value"[..]));
-            files.insert(path(base), batch.build().to_vec());
-        }
-        let manifest = format!("segment: 0 1 {} 0a1b2c3d 0 1 0 0\n", files[&path(0)].len());
-        files.insert(path(0).with_file_name(MANIFEST), manifest.into_bytes());
-        let replica = Replica::new(files, 0);
-        Victim { replica, older: Files::new(), state, shared_end, has_elr: true, purges: false }
-    }
-
-    fn costs(victim: &Victim, harm: Harm) -> [Option<Cost>; 3] {
-        [0, 1, 2].map(|base| victim.cost(&path(base), FileKind::Segment, harm))
-    }
-
-    #[test]
-    fn only_records_that_all_replicas_have_are_damaged() {
-        let (shared, later) = (Some(Cost::SharedRecords), Some(Cost::LaterRecords));
-        assert_eq!(costs(&victim(State::Crashed, 3), Harm::Flip), [shared; 3]);
-        assert_eq!(costs(&victim(State::Crashed, 2), Harm::Flip), [shared, later, None]);
-        assert_eq!(costs(&victim(State::Running, 3), Harm::Flip), [shared, later, later]);
-        let without_elr = Victim { has_elr: false, ..victim(State::Crashed, 3) };
-        assert_eq!(costs(&without_elr, Harm::Flip), [shared, None, None]);
-    }
-
-    #[test]
-    fn a_closed_segment_loses_batches_only_if_the_manifest_lists_it() {
-        let shared = Some(Cost::SharedRecords);
-        assert_eq!(costs(&victim(State::Crashed, 3), Harm::Remove), [shared, None, shared]);
-        assert_eq!(costs(&victim(State::Running, 3), Harm::Remove), [shared, None, None]);
-    }
-
-    #[test]
-    fn a_hole_in_a_log_with_purges_can_cost_all_records() {
-        let purging = Victim { purges: true, ..victim(State::Stopped, 3) };
-        let later = Some(Cost::LaterRecords);
-        assert_eq!(costs(&purging, Harm::Flip), [later; 3]);
-        assert_eq!(costs(&purging, Harm::Cut), [later, None, Some(Cost::SharedRecords)]);
-    }
-
-    #[test]
-    fn each_damage_changes_its_file_durably() {
-        let (device, victim) = (Disk::mount(Path::new("/damaged")), victim(State::Stopped, 3));
-        disk::create_dir_durably(Path::new("/damaged/t-0")).unwrap();
-        for seed in 0..100 {
-            let damage = victim.choose(&mut Rng::with_seed(seed), &|_| true).unwrap();
-            let before = &victim.replica.files[&damage.path];
-            disk::replace(&damage.path, before).unwrap();
-            damage.apply().unwrap();
-            device.power_on(seed);
-            let after = disk::read(&damage.path).ok();
-            assert_ne!(after.as_ref(), Some(before), "{damage}");
-            assert_eq!(after, (damage.harm != Harm::Remove).then_some(damage.content));
-        }
-    }
 }

@@ -22,18 +22,18 @@ const INTERVAL: Duration = Duration::from_millis(400);
 
 /// The brokers that count.
 #[derive(Debug)]
-pub(super) struct Guarantee {
+pub struct Guarantee {
     /// The brokers for which a power loss counts.
-    at_risk: Vec<i32>,
+    pub at_risk: Vec<i32>,
     /// The brokers that may get a new disk.
-    replaceable: Vec<i32>,
+    pub replaceable: Vec<i32>,
     /// Maximum number of brokers that have lost records.
-    limit: usize,
-    harmed: BTreeSet<i32>,
+    pub limit: usize,
+    pub harmed: BTreeSet<i32>,
     /// The brokers with a damaged file, and the names of these replicas.
-    damaged: Vec<(i32, String)>,
+    pub damaged: Vec<(i32, String)>,
     /// The broker whose damage may cost it records at any later start. It counts until the end.
-    unreliable: Option<i32>,
+    pub unreliable: Option<i32>,
 }
 
 impl Guarantee {
@@ -60,7 +60,7 @@ impl Guarantee {
     }
 
     /// Returns whether this node may lose its unflushed records now. If so, it counts.
-    pub(super) fn admit_loss(&mut self, id: i32) -> bool {
+    pub fn admit_loss(&mut self, id: i32) -> bool {
         !self.at_risk.contains(&id) || self.admit(id)
     }
 
@@ -74,7 +74,7 @@ impl Guarantee {
     }
 
     /// Returns whether this node may get a new disk now. If so, it counts.
-    pub(super) fn admit_replacement(&mut self, id: i32) -> bool {
+    pub fn admit_replacement(&mut self, id: i32) -> bool {
         self.replaceable.contains(&id) && self.admit(id)
     }
 
@@ -85,7 +85,7 @@ impl Guarantee {
     }
 
     /// Returns whether a replica of this broker may be damaged now.
-    pub(super) fn covers_damage(&self, id: i32, replica: &str) -> bool {
+    pub fn covers_damage(&self, id: i32, replica: &str) -> bool {
         self.harmed.is_empty() && self.damaged.iter().all(|it| it.0 != id && it.1 != replica)
     }
 
@@ -94,7 +94,7 @@ impl Guarantee {
         self.limit > 0
     }
 
-    pub(super) fn add_damage(&mut self, id: i32, replica: String, cost: Cost) {
+    pub fn add_damage(&mut self, id: i32, replica: String, cost: Cost) {
         self.damaged.push((id, replica));
         self.replaceable.clear();
         if cost == Cost::LaterRecords {
@@ -103,7 +103,7 @@ impl Guarantee {
         }
     }
 
-    fn recover(&mut self, id: i32) {
+    pub fn recover(&mut self, id: i32) {
         if self.unreliable != Some(id) {
             self.harmed.remove(&id);
         }
@@ -134,59 +134,5 @@ pub(super) async fn watch_recoveries(cluster: Rc<Cluster>) {
                 cluster.guarantee.borrow_mut().recover(id);
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn with_limit(limit: usize) -> Guarantee {
-        Guarantee {
-            at_risk: vec![1, 2, 3],
-            replaceable: vec![2, 3],
-            limit,
-            harmed: BTreeSet::new(),
-            damaged: Vec::new(),
-            unreliable: None,
-        }
-    }
-
-    #[test]
-    fn a_broker_that_has_lost_records_counts_until_it_has_recovered() {
-        let mut guarantee = with_limit(1);
-        assert!(guarantee.admit_loss(1));
-        assert!(guarantee.admit_loss(1));
-        assert!(!guarantee.admit_loss(2));
-        guarantee.recover(1);
-        assert!(guarantee.admit_loss(2));
-    }
-
-    #[test]
-    fn a_new_disk_counts_even_if_all_records_are_flushed() {
-        let mut guarantee = with_limit(1);
-        assert!(!guarantee.admit_replacement(1));
-        assert!(guarantee.admit_replacement(2));
-        assert!(!guarantee.admit_loss(1));
-        guarantee.at_risk.clear();
-        assert!(guarantee.admit_loss(1));
-        assert!(!guarantee.admit_replacement(3));
-    }
-
-    #[test]
-    fn damage_leaves_the_other_copies_intact() {
-        let mut guarantee = with_limit(1);
-        guarantee.add_damage(1, "t-0".to_owned(), Cost::SharedRecords);
-        assert!(!guarantee.covers_damage(1, "t-1") && !guarantee.covers_damage(2, "t-0"));
-        assert!(!guarantee.admit_replacement(2));
-        assert!(guarantee.covers_damage(2, "t-1"));
-        guarantee.add_damage(2, "t-1".to_owned(), Cost::LaterRecords);
-        guarantee.recover(2);
-        assert!(!guarantee.admit_loss(3) && !guarantee.covers_damage(3, "t-2"));
-    }
-
-    #[test]
-    fn controllers_do_not_count() {
-        assert!(with_limit(0).admit_loss(4));
     }
 }

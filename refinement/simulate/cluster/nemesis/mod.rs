@@ -11,15 +11,15 @@
 //! of a [replica] decide which [damage] it may get.
 
 mod cluster;
-mod damage;
+pub mod damage;
 mod fault;
-mod guarantee;
+pub mod guarantee;
 mod links;
 mod machine;
-mod moment;
+pub mod moment;
 mod operator;
-mod plan;
-mod replica;
+pub mod plan;
+pub mod replica;
 mod scripts;
 mod special;
 
@@ -41,8 +41,7 @@ use super::world::{World, node_named};
 use cluster::Cluster;
 use fault::Fault;
 use moment::{Change, Event};
-#[cfg(test)]
-pub(crate) use plan::KINDS;
+pub use plan::KINDS;
 pub(crate) use plan::{Planned, plan};
 pub(crate) use special::{add_damage, add_special};
 

@@ -63,7 +63,7 @@ pub(super) enum Moment {
 /// APIs that have the same purpose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) enum Traffic {
+pub enum Traffic {
     Produce,
     Offsets,
     Membership,
@@ -142,7 +142,7 @@ impl fmt::Display for Moment {
 }
 
 impl Traffic {
-    fn apis(self) -> &'static [&'static str] {
+    pub fn apis(self) -> &'static [&'static str] {
         match self {
             Self::Produce => &["Produce"],
             Self::Offsets => &["OffsetCommit", "TxnOffsetCommit", "OffsetDelete", "DeleteGroups"],
@@ -224,22 +224,6 @@ impl File {
             (Self::QuorumState, _) => name.starts_with("quorum-state"),
             (Self::MetadataSnapshot, _) => name.contains(".checkpoint"),
             _ => false,
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_name_is_that_of_an_api() {
-        use Traffic::*;
-        let known: Vec<&str> = (0..100).filter_map(Api::by_key).map(|api| api.name).collect();
-        let clients = [Produce, Offsets, Membership, TransactionStart, TransactionEnd, Deliveries];
-        let nodes = [Markers, ShareState, MetadataChange, IsrChange, Heartbeat, Registration, Vote];
-        for name in clients.iter().chain(&nodes).flat_map(|traffic| traffic.apis()) {
-            assert!(known.contains(name), "{name}");
         }
     }
 }

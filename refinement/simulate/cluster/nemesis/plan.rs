@@ -18,10 +18,10 @@ pub(super) const LAST_START_MS: u64 = 1200;
 /// A fault of a plan. It includes its repair, so a plan remains valid without any of its faults.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(crate) struct Planned {
-    pub(super) kind: Kind,
+pub struct Planned {
+    pub kind: Kind,
     /// When it begins to wait for its moment, from the start of the faults.
-    pub(crate) at_ms: u64,
+    pub at_ms: u64,
     /// Without one, it strikes a random node at once.
     pub(super) moment: Option<Moment>,
     pub(crate) length_ms: u64,
@@ -68,12 +68,12 @@ macro_rules! kinds {
         $kind:ident $name:literal: $weight:literal, $aim:ident, $length:expr, $occupies:literal;)+
     ) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-        pub(super) enum Kind {
+        pub enum Kind {
             $($(#[doc = $sentence])+ #[serde(rename = $name)] $kind,)+
         }
 
         /// The name and the description of each kind of fault.
-        pub(crate) const KINDS: &[(&str, &str)] = &[$(($name, concat!($($sentence),+)),)+];
+        pub const KINDS: &[(&str, &str)] = &[$(($name, concat!($($sentence),+)),)+];
 
         impl Kind {
             const ALL: &[Self] = &[$(Self::$kind,)+];

@@ -15,12 +15,12 @@ use crate::cluster::world::Node;
 const MAX_FILE_BYTES: u64 = 256 << 10;
 
 /// The content of files, by their paths.
-pub(super) type Files = BTreeMap<PathBuf, Vec<u8>>;
+pub type Files = BTreeMap<PathBuf, Vec<u8>>;
 
 /// A replica at one moment.
-pub(super) struct Replica {
+pub struct Replica {
     /// Its own files, and the checkpoints of its log directory.
-    pub(super) files: Files,
+    pub files: Files,
     /// In the order of their offsets.
     pub(super) segments: Vec<Segment>,
 }
@@ -60,7 +60,7 @@ impl Replica {
         Some(Self::new(files, point.copied().unwrap_or_default()))
     }
 
-    pub(super) fn new(files: Files, recovery_point: i64) -> Self {
+    pub fn new(files: Files, recovery_point: i64) -> Self {
         let manifest = files.iter().find(|(path, _)| path.ends_with(MANIFEST));
         let manifest = manifest.map(|(_, text)| String::from_utf8_lossy(text).into_owned());
         let manifest = manifest.unwrap_or_default();

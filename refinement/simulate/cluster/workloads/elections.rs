@@ -25,7 +25,7 @@ anomalies! {
 
 /// What a message says about its sender in an epoch.
 #[derive(Clone, Copy, Debug)]
-enum Claim {
+pub enum Claim {
     Member,
     VotesFor(i32),
     Leads,
@@ -48,7 +48,7 @@ pub(super) fn observe(context: Context) {
     });
 }
 
-fn claim(message: &Message) -> Option<(i32, Claim)> {
+pub fn claim(message: &Message) -> Option<(i32, Claim)> {
     if let Some(request) = message.request::<VoteRequest>() {
         let vote = request.topics.first()?.partitions.first()?;
         let (epoch, is_granted) = if message.is_request() {
@@ -76,7 +76,7 @@ fn claim(message: &Message) -> Option<(i32, Claim)> {
 }
 
 #[derive(Default)]
-struct History {
+pub struct History {
     /// The candidates, by voter and epoch.
     votes: BTreeMap<(i32, i32), i32>,
     leaders: BTreeMap<i32, i32>,
@@ -102,7 +102,7 @@ impl History {
         }
     }
 
-    fn add(
+    pub fn add(
         &mut self,
         node: i32,
         process: Process,
@@ -136,26 +136,5 @@ impl History {
                 })
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_restart_changes_neither_votes_nor_epochs() {
-        let (old, new) = (Process::new("node-1", 0), Process::new("node-1", 0));
-        let mut history = History::default();
-        let mut violated = |node, process: &Process, epoch, claim| {
-            history.add(node, process.clone(), epoch, claim).err().map(|anomaly| anomaly.rule)
-        };
-        assert_eq!(violated(1, &old, 5, Claim::VotesFor(2)), None);
-        assert_eq!(violated(1, &old, 4, Claim::Member), None);
-        assert_eq!(violated(1, &new, 5, Claim::VotesFor(2)), None);
-        assert_eq!(violated(1, &new, 5, Claim::VotesFor(3)).unwrap(), "OneVotePerEpoch");
-        assert_eq!(violated(1, &new, 4, Claim::Member).unwrap(), "EpochSurvivesRestart");
-        assert_eq!(violated(2, &Process::new("node-2", 0), 5, Claim::Leads), None);
-        assert_eq!(violated(1, &new, 5, Claim::Leads).unwrap(), "OneLeaderPerEpoch");
     }
 }

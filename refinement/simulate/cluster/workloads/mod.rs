@@ -1,22 +1,22 @@
 //! The clients of a run. Each workload has its own topics and groups, keeps a history of what its
 //! clients have seen, and checks it.
 
-mod admin;
+pub mod admin;
 mod brokers;
-mod cleanup;
+pub mod cleanup;
 mod coordinator_topics;
 mod damage;
-mod elections;
+pub mod elections;
 mod fetches;
-mod groups;
+pub mod groups;
 mod health;
-mod metadata;
-mod records;
+pub mod metadata;
+pub mod records;
 mod router;
-mod shares;
+pub mod shares;
 mod tiering;
-mod topics;
-mod transactions;
+pub mod topics;
+pub mod transactions;
 
 use std::ops::Range;
 use std::time::Duration;
@@ -34,7 +34,7 @@ pub(super) use damage::REPAIRS;
 pub(super) use metadata::observe_replication;
 
 /// The name and the sentence of each rule of the histories, by subject.
-pub(super) const RULES: [(&str, &[(&str, &str)]); 11] = [
+pub const RULES: [(&str, &[(&str, &str)]); 11] = [
     ("Elections of the quorum", elections::RULES),
     ("Metadata", metadata::RULES),
     ("Records", records::RULES),
@@ -57,7 +57,7 @@ const SEEDS_PER_CLEANUP: u64 = 4;
 /// A kind of clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "camelCase")]
-pub(crate) enum Workload {
+pub enum Workload {
     /// Producers and consumers.
     Records,
     /// Transactional producers and copiers.

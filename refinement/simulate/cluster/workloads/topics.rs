@@ -39,12 +39,12 @@ pub(super) struct Topic {
 
 /// The committed part of a replica's log.
 #[derive(Debug)]
-pub(super) struct ReplicaLog {
-    pub(super) start: i64,
-    pub(super) high_watermark: i64,
+pub struct ReplicaLog {
+    pub start: i64,
+    pub high_watermark: i64,
     /// They include markers and aborted transactions, but no empty batches before others. The first
     /// one may begin before the log.
-    pub(super) batches: Vec<Batch>,
+    pub batches: Vec<Batch>,
 }
 
 impl ReplicaLog {

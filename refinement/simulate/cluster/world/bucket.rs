@@ -15,7 +15,7 @@ use kraftig_tiering::{Failure, Parts, Place, Reply, Store, StoreError, Stores};
 use tokio::time::sleep;
 
 /// Maximum time from a request to its effect.
-pub(crate) const MAX_STORE_DELAY: Duration = Duration::from_millis(MAX_DELAY_MS);
+pub const MAX_STORE_DELAY: Duration = Duration::from_millis(MAX_DELAY_MS);
 const MAX_DELAY_MS: u64 = 1500;
 /// The duration of a request without a fault.
 const LATENCY_MS: Range<u64> = 1..8;
@@ -26,7 +26,7 @@ const CRC: Range<usize> = 17..21;
 
 /// What the store does wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Symptom {
+pub enum Symptom {
     Slow,
     /// Two of three requests are refused.
     Failing,
@@ -40,22 +40,22 @@ pub(crate) enum Symptom {
 
 /// A fault of the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct StoreFault {
-    pub(crate) symptom: Symptom,
+pub struct StoreFault {
+    pub symptom: Symptom,
     /// The only node that it affects.
-    pub(crate) node: Option<i32>,
+    pub node: Option<i32>,
 }
 
 /// The store. Clones refer to the same one.
 #[derive(Clone, Debug)]
-pub(crate) struct Bucket(Arc<Mutex<State>>);
+pub struct Bucket(pub Arc<Mutex<State>>);
 
 #[derive(Debug)]
-struct State {
+pub struct State {
     random: Rng,
-    objects: BTreeMap<String, Bytes>,
+    pub objects: BTreeMap<String, Bytes>,
     /// The writes that have not taken effect yet, by that time and their number.
-    pending: BTreeMap<(Duration, u64), Write>,
+    pub pending: BTreeMap<(Duration, u64), Write>,
     writes: u64,
     downloads: u64,
     /// The last one for a node applies.
@@ -63,24 +63,24 @@ struct State {
 }
 
 #[derive(Debug)]
-enum Write {
+pub enum Write {
     Put(String, Bytes),
     Remove(Vec<String>),
 }
 
 /// The course of a request.
 #[derive(Clone, Copy, Debug)]
-struct Course {
+pub struct Course {
     /// The time until its response.
     latency: Duration,
-    succeeds: bool,
+    pub succeeds: bool,
     /// When a write takes effect, if ever.
     effect_at: Option<Duration>,
     flips: bool,
 }
 
 impl Bucket {
-    pub(crate) fn new(random: Rng) -> Self {
+    pub fn new(random: Rng) -> Self {
         Self(Arc::new(Mutex::new(State {
             random,
             objects: BTreeMap::new(),
@@ -96,7 +96,7 @@ impl Bucket {
         Arc::new(Client { bucket: self.clone(), node })
     }
 
-    pub(crate) fn add_fault(&self, fault: StoreFault) {
+    pub fn add_fault(&self, fault: StoreFault) {
         lock(&self.0).faults.push(fault);
     }
 
@@ -124,7 +124,7 @@ impl Bucket {
 
 impl State {
     /// Begins a request of a node, which may be a `write`.
-    fn begin(&mut self, node: i32, write: Option<Write>, now: Duration) -> Course {
+    pub fn begin(&mut self, node: i32, write: Option<Write>, now: Duration) -> Course {
         let fault = self.faults.iter().rfind(|it| it.node.is_none_or(|only| only == node));
         let (symptom, random) = (fault.map(|it| it.symptom), &mut self.random);
         let latency_ms = if symptom == Some(Symptom::Slow) { SLOW_MS } else { LATENCY_MS };
@@ -151,7 +151,7 @@ impl State {
     }
 
     /// Applies the writes up to a time.
-    fn advance(&mut self, to: Duration) {
+    pub fn advance(&mut self, to: Duration) {
         while let Some(due) = self.pending.first_entry().filter(|it| it.key().0 <= to) {
             match due.remove() {
                 Write::Put(key, bytes) => _ = self.objects.insert(key, bytes),
@@ -230,27 +230,5 @@ impl Store for Client {
 
     fn remove<'a>(&'a self, keys: &'a [String]) -> Reply<'a, ()> {
         self.send(Some(Write::Remove(keys.to_vec())))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_late_write_of_one_node_can_follow_the_removal_by_another() {
-        let survives = |seed: u64| {
-            let bucket = Bucket::new(Rng::with_seed(seed));
-            bucket.add_fault(StoreFault { symptom: Symptom::Late, node: Some(1) });
-            let mut state = lock(&bucket.0);
-            let put = Write::Put("a".to_owned(), Bytes::new());
-            assert!(!state.begin(1, Some(put), Duration::ZERO).succeeds);
-            let remove = Write::Remove(vec!["a".to_owned()]);
-            assert!(state.begin(2, Some(remove), MAX_STORE_DELAY / 2).succeeds);
-            state.advance(MAX_STORE_DELAY);
-            assert!(state.pending.is_empty());
-            state.objects.contains_key("a")
-        };
-        assert!((0..100).any(survives) && !(0..100).all(survives));
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// A process of a node, from its start on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Lifetime {
+pub struct Lifetime {
     pub(crate) node: i32,
     pub(crate) started: Duration,
     /// How often the disk with its metadata log was replaced before.

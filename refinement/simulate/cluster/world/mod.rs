@@ -1,6 +1,6 @@
 //! The machines of a run: a host of turmoil for each node, one for all clients, and the store.
 
-mod bucket;
+pub mod bucket;
 mod format;
 mod lifetime;
 mod node;
@@ -22,7 +22,8 @@ use super::settings::NodeSettings;
 pub(crate) use bucket::{Bucket, MAX_STORE_DELAY, StoreFault, Symptom};
 pub(crate) use format::{CLUSTER_ID, CONTROLLER_LISTENER, directory_id};
 pub(crate) use lifetime::Lifetime;
-pub(crate) use node::{Node, RULES, Stage};
+pub use node::RULES;
+pub(crate) use node::{Node, Stage};
 
 const BROKER_PORT: u16 = 9092;
 const CONTROLLER_PORT: u16 = 9093;

@@ -41,7 +41,7 @@ pub(crate) fn simulate(cli: &Cli) -> Result<ExitCode, String> {
             return Err(format!("--fault {name} cannot be used with --paths"));
         }
         Some((name, None)) => {
-            kraftig_refinement::known_bugs::enable(name);
+            crate::known_bugs::enable(name);
             paths(cli, None)
         }
     };
@@ -63,7 +63,7 @@ pub(crate) fn simulate(cli: &Cli) -> Result<ExitCode, String> {
 
 /// Runs the routes, their branches and the walks.
 fn paths(cli: &Cli, fault: Option<simulated::Fault>) -> Report {
-    let mut coverage = Coverage::new();
+    let mut coverage = Coverage::default();
     let seeds = cli.first_seed..cli.first_seed.saturating_add(cli.seeds);
     let deviation = cover(seeds, fault, &mut coverage).err();
     let missing = coverage.missing();

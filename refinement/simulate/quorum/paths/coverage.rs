@@ -10,7 +10,7 @@ use super::exclusions::Exclusion;
 /// The number of steps with each kind of action or each witness, in the order of the model.
 pub(super) type Counts = Vec<(&'static str, u64)>;
 
-pub(super) struct Coverage {
+pub struct Coverage {
     pub(super) paths: u64,
     /// The number of compared steps. The beginning that a path shares with its route counts once.
     pub(super) steps: u64,
@@ -21,11 +21,11 @@ pub(super) struct Coverage {
     /// The last exclusion of a step with each kind of action and each witness.
     last_exclusions: BTreeMap<&'static str, Exclusion>,
     /// A description of each goal at which a route has ended early.
-    pub(super) missed_goals: Vec<String>,
+    pub missed_goals: Vec<String>,
 }
 
-impl Coverage {
-    pub(super) fn new() -> Self {
+impl Default for Coverage {
+    fn default() -> Self {
         Self {
             paths: 0,
             steps: 0,
@@ -36,7 +36,9 @@ impl Coverage {
             missed_goals: Vec::new(),
         }
     }
+}
 
+impl Coverage {
     /// Counts steps that the drivers have taken.
     pub(super) fn add_run(&mut self, steps: &[Rc<Successor>]) {
         self.paths += 1;
@@ -49,7 +51,7 @@ impl Coverage {
         }
     }
 
-    pub(super) fn add_excluded(&mut self, steps: &[(Successor, Exclusion)]) {
+    pub fn add_excluded(&mut self, steps: &[(Successor, Exclusion)]) {
         for (step, exclusion) in steps {
             *self.excluded.entry(*exclusion).or_default() += 1;
             let witnesses = step.witnesses().into_iter().map(Witness::name);
@@ -60,7 +62,7 @@ impl Coverage {
     }
 
     /// Returns the kinds of actions and the witnesses that no run has had, each with the reason.
-    pub(super) fn missing(&self) -> Vec<(&'static str, &'static str)> {
+    pub fn missing(&self) -> Vec<(&'static str, &'static str)> {
         let reason = |name: &str| {
             let exclusion = self.last_exclusions.get(name).copied();
             exclusion.map_or("no path has reached it", Exclusion::reason)

@@ -15,7 +15,7 @@ use super::actions::{Phases, crash_inside, power_loss};
 
 /// Why a step is left out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Exclusion {
+pub enum Exclusion {
     PartialFlush,
     UnflushedSender,
     RepeatedRequest,
@@ -37,7 +37,7 @@ pub(super) enum Exclusion {
 }
 
 impl Exclusion {
-    pub(super) fn reason(self) -> &'static str {
+    pub fn reason(self) -> &'static str {
         match self {
             Self::PartialFlush => "a driver flushes its whole log",
             Self::UnflushedSender => "a driver flushes its log before it sends requests",

@@ -22,15 +22,15 @@ const OF_STATES: [Property; 9] = [
 ];
 
 /// A search that finds a known bug, according to `known_bugs.txt`.
-pub(super) struct Expected {
-    pub(super) property: Property,
+pub struct Expected {
+    pub property: Property,
     bounds: Bounds,
     mutants: Mutants,
 }
 
 impl Expected {
     /// Returns `None` unless `check quorum` finds the bug by a property of states.
-    pub(super) fn of(mutant: Mutant) -> Option<Self> {
+    pub fn of(mutant: Mutant) -> Option<Self> {
         mutant.expected().iter().find_map(|line| Self::parse(mutant, line))
     }
 
@@ -63,7 +63,7 @@ impl Expected {
 
     /// Searches for a counterexample whose steps a driver can take, and runs it. Returns its
     /// actions if the state of the drivers breaks the property, and `None` if there is none.
-    pub(super) fn run(&self) -> Result<Option<Vec<Action>>, Deviation> {
+    pub fn run(&self) -> Result<Option<Vec<Action>>, Deviation> {
         let model = QuorumModel::new(self.bounds).expect("the model supports the bounds of a bug");
         let model = model.with_mutants(self.mutants);
         let breaks = |world: &World| world.violations() & self.property.bit() != 0;

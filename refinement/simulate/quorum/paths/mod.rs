@@ -17,16 +17,14 @@ mod actions;
 mod cluster;
 mod command;
 mod compare;
-mod coverage;
-mod exclusions;
+pub mod coverage;
+pub mod exclusions;
 mod files;
-mod known_bugs;
+pub mod known_bugs;
 mod node;
-mod path;
-mod routes;
+pub mod path;
+pub mod routes;
 mod search;
-#[cfg(test)]
-mod tests;
 
 use std::error::Error;
 use std::fmt;
@@ -48,12 +46,12 @@ type Fallible<T> = Result<T, Box<dyn Error>>;
 
 /// A step after which the drivers differ from the model, or which they cannot take.
 #[derive(Debug)]
-struct Deviation {
+pub struct Deviation {
     /// The name of the path.
     name: String,
     /// The actions up to this step.
-    actions: Vec<Action>,
-    why: String,
+    pub actions: Vec<Action>,
+    pub why: String,
 }
 
 impl fmt::Display for Deviation {
@@ -64,18 +62,18 @@ impl fmt::Display for Deviation {
 
 /// The options of a run.
 #[derive(Clone, Copy)]
-struct Run<'a> {
-    name: &'a str,
+pub struct Run<'a> {
+    pub name: &'a str,
     /// The number of steps at the beginning of the path that an earlier run has compared.
-    skipped: usize,
+    pub skipped: usize,
     /// Selects the unflushed changes that survive a power loss, apart from those of the log.
-    seed: u64,
-    fault: Option<Fault>,
+    pub seed: u64,
+    pub fault: Option<Fault>,
 }
 
 impl Run<'_> {
     /// Runs a path on new nodes. Returns their last state.
-    fn along(self, path: &Path) -> Result<World, Deviation> {
+    pub fn along(self, path: &Path) -> Result<World, Deviation> {
         let deviation = |steps: usize, why: &dyn Error| Deviation {
             name: self.name.to_owned(),
             actions: path.actions().take(steps).collect(),
@@ -104,7 +102,7 @@ impl Run<'_> {
 }
 
 /// Runs each route with its branches, and then a walk for each seed. Ends at the first deviation.
-fn cover(
+pub fn cover(
     seeds: Range<u64>,
     fault: Option<Fault>,
     coverage: &mut Coverage,

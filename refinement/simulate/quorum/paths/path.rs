@@ -8,7 +8,7 @@ use kraftig_spec::model::quorum::{Action, QuorumModel, Successor, World};
 use super::exclusions::{Exclusion, Forgotten};
 
 #[derive(Clone)]
-pub(super) struct Path {
+pub struct Path {
     start: Rc<World>,
     steps: Vec<Rc<Successor>>,
     forgotten: Forgotten,
@@ -16,14 +16,14 @@ pub(super) struct Path {
 
 /// The steps of the model after a path.
 #[derive(Default)]
-pub(super) struct Choices {
+pub struct Choices {
     pub(super) possible: Vec<Successor>,
-    pub(super) excluded: Vec<(Successor, Exclusion)>,
+    pub excluded: Vec<(Successor, Exclusion)>,
 }
 
 impl Path {
     /// Creates a path without steps.
-    pub(super) fn new(start: World) -> Self {
+    pub fn new(start: World) -> Self {
         Self { start: Rc::new(start), steps: Vec::new(), forgotten: Forgotten::default() }
     }
 
@@ -60,7 +60,7 @@ impl Path {
         prefixes
     }
 
-    pub(super) fn choices(&self, model: &QuorumModel) -> Choices {
+    pub fn choices(&self, model: &QuorumModel) -> Choices {
         let mut choices = Choices::default();
         for mut step in model.following(self.end()) {
             if let Some(exclusion) = self.forgotten.exclusion(self.end(), &step) {

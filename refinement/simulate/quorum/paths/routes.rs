@@ -21,7 +21,7 @@ use super::path::Path;
 use super::search::Search;
 use Goal::{Commits, Follows, Leads, Reaches};
 
-pub(super) struct Route {
+pub struct Route {
     pub(super) name: &'static str,
     bounds: Bounds,
     network: Network,
@@ -29,7 +29,7 @@ pub(super) struct Route {
 }
 
 #[derive(Clone, Copy)]
-pub(super) enum Goal {
+pub enum Goal {
     /// An action that matches a pattern, with the text of the pattern.
     Takes(&'static str, fn(Action) -> bool),
     Reaches(Witness),
@@ -59,7 +59,7 @@ const fn dynamic(epochs: u8, voters: u8, changes: Changes) -> Bounds {
     Bounds { voters: Some((voters, changes)), ..Bounds::of((3, epochs, 1), None) }
 }
 
-pub(super) static ROUTES: [Route; 10] = [
+pub static ROUTES: [Route; 10] = [
     Route {
         name: "failover",
         bounds: STATIC,
@@ -233,13 +233,13 @@ pub(super) static ROUTES: [Route; 10] = [
 ];
 
 impl Route {
-    pub(super) fn model(&self) -> QuorumModel {
+    pub fn model(&self) -> QuorumModel {
         let model = QuorumModel::new(self.bounds).and_then(|it| it.with_network(self.network));
         model.expect("the model supports the bounds of a route")
     }
 
     /// Returns the path through the goals. If it ends early, also returns the goal that it misses.
-    pub(super) fn path(&self, model: &QuorumModel) -> (Path, Option<Goal>) {
+    pub fn path(&self, model: &QuorumModel) -> (Path, Option<Goal>) {
         let (mut path, initial) = (Path::new(model.initial_world()), model.initial());
         for goal in self.goals {
             let search = Search {

@@ -4,9 +4,9 @@
 //! shows, and give each search several seeds.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+use std::{env, fs};
 
 use kraftig_refinement::known_bugs;
 use serde_json::Value;
@@ -18,9 +18,12 @@ const VISIBLE_BUG: &str = "acknowledges-last-offset";
 /// A bug that the trace of every broker shows.
 const TRACED_BUG: &str = "heartbeat-overstates-offset";
 
-/// Runs the simulator in a directory. The flags are separated by spaces.
+/// Runs the simulator in a directory. The flags are separated by spaces. The variable
+/// `KRAFTIG_SIMULATE` selects another build, such as an optimized one.
 fn output(directory: &Path, flags: &str) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kraftig-simulate"));
+    let program = env::var_os("KRAFTIG_SIMULATE");
+    let mut command =
+        Command::new(program.unwrap_or(env!("CARGO_BIN_EXE_kraftig-simulate").into()));
     command.current_dir(directory).args(flags.split(' ')).output().unwrap()
 }
 
@@ -92,6 +95,7 @@ fn a_few_seeds_are_clean() {
 }
 
 #[test]
+#[ignore = "long: bash .ci/run --all optimized"]
 fn a_few_seeds_with_damage_are_clean() {
     let directory = tempfile::tempdir().unwrap();
     let flags = "--cluster --damage --seeds 4 --workloads records";
@@ -102,6 +106,7 @@ fn a_few_seeds_with_damage_are_clean() {
 }
 
 #[test]
+#[ignore = "long: bash .ci/run --all optimized"]
 fn a_few_seeds_with_tiering_are_clean() {
     let directory = tempfile::tempdir().unwrap();
     let flags = "--cluster --tiering --seeds 4 --workloads records";
@@ -112,6 +117,7 @@ fn a_few_seeds_with_tiering_are_clean() {
 }
 
 #[test]
+#[ignore = "long: bash .ci/run --all optimized"]
 fn a_rule_that_excuses_too_many_cases_makes_a_batch_vacuous() {
     let directory = tempfile::tempdir().unwrap();
     // Beyond the guarantees, each election is excused.
@@ -126,6 +132,7 @@ fn a_rule_that_excuses_too_many_cases_makes_a_batch_vacuous() {
 }
 
 #[test]
+#[ignore = "long: bash .ci/run --all optimized"]
 fn a_seed_writes_the_same_files_each_time() {
     let directory = tempfile::tempdir().unwrap();
     let (first, second) = (directory.path().join("first"), directory.path().join("the-second"));
@@ -151,6 +158,7 @@ fn a_seed_writes_the_same_files_each_time() {
 }
 
 #[test]
+#[ignore = "long: bash .ci/run --all optimized"]
 fn replay_finds_a_known_bug() {
     let directory = tempfile::tempdir().unwrap();
     let flags = format!("--known-bugs {TRACED_BUG} --workloads admin --seeds 10 --threads 1");
@@ -160,6 +168,7 @@ fn replay_finds_a_known_bug() {
 }
 
 #[test]
+#[ignore = "long: bash .ci/run --all optimized"]
 fn the_bugs_without_a_scenario_are_found_by_their_rules() {
     let directory = tempfile::tempdir().unwrap();
     for (name, _, expected) in known_bugs::all() {

@@ -34,6 +34,3 @@ pub use state::State;
 pub use witnesses::Witness;
 
 aliases_of!(State);
-
-#[cfg(test)]
-mod tests;

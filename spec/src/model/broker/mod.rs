@@ -50,6 +50,3 @@ pub use witnesses::Witness;
 aliases_of!(State);
 aliases_of!(BrokerLifecycle);
 aliases_of!(LivenessProperty);
-
-#[cfg(test)]
-mod tests;

@@ -44,6 +44,3 @@ pub use state::State;
 pub use witnesses::Witness;
 
 pub use crate::cleanup::mutant;
-
-#[cfg(test)]
-mod tests;

@@ -47,6 +47,3 @@ pub use mutant::{Mutant, Mutants};
 pub use producers::Write;
 pub use state::State;
 pub use witnesses::Witness;
-
-#[cfg(test)]
-mod tests;

@@ -39,6 +39,3 @@ pub use witnesses::Witness;
 aliases_of!(State);
 aliases_of!(cluster);
 aliases_of!(LivenessProperty);
-
-#[cfg(test)]
-mod tests;

@@ -30,6 +30,3 @@ pub use bounds::{Bounds, BoundsError};
 pub use model::Connection;
 pub use state::{Request, State};
 pub use witnesses::Witness;
-
-#[cfg(test)]
-mod tests;

@@ -32,6 +32,3 @@ pub use bounds::{Bounds, BoundsError};
 pub use model::{CoordinatorModel, Coordinators};
 pub use state::{Request, State};
 pub use witnesses::Witness;
-
-#[cfg(test)]
-mod tests;

@@ -45,6 +45,3 @@ pub use witnesses::Witness;
 aliases_of!(State);
 aliases_of!(Protocol);
 aliases_of!(LivenessProperty);
-
-#[cfg(test)]
-mod tests;

@@ -267,24 +267,3 @@ impl<S: System> Walk for Checked<S> {
         self.system.explain(before, *event, after)
     }
 }
-
-/// Returns the number of states, and checks that none violates a property and that their encoding
-/// is reversible.
-#[cfg(test)]
-pub(crate) fn count<S: System>(bounds: S::Bounds) -> usize {
-    use stateright::Model;
-
-    let model: Checked<S> = Checked::new(bounds).unwrap();
-    let mut waiting = model.init_states();
-    let mut seen: std::collections::HashSet<S::World> = waiting.iter().cloned().collect();
-    let mut bytes = Vec::new();
-    while let Some(state) = waiting.pop() {
-        assert_eq!(model.broken(&state), Some(0), "{state:?}");
-        bytes.clear();
-        model.encode(&state, &mut bytes);
-        assert_eq!(model.decode(&bytes), state);
-        let following = model.following(&state).into_iter().map(|it| it.next);
-        waiting.extend(following.filter(|next| seen.insert(next.clone())));
-    }
-    seen.len()
-}

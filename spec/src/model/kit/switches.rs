@@ -50,6 +50,19 @@ macro_rules! switches {
             }
         }
 
+        impl From<Vec<Switch>> for Switches {
+            fn from(switches: Vec<Switch>) -> Self {
+                Self::of(&switches)
+            }
+        }
+
+        /// A list of the names.
+        impl serde::Serialize for Switches {
+            fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                serializer.collect_seq(self.iter().map(Switch::name))
+            }
+        }
+
         impl std::fmt::Display for Switches {
             fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
                 f.write_str(&self.iter().map(Switch::name).collect::<Vec<_>>().join(","))

@@ -36,6 +36,3 @@ pub use state::{Release, State};
 pub use witnesses::Witness;
 
 pub use crate::controller::mutant;
-
-#[cfg(test)]
-mod tests;

@@ -65,6 +65,3 @@ pub use observed::Registration;
 pub use properties::Property;
 pub use state::{Message, Request, Response, State, Work};
 pub use witnesses::Witness;
-
-#[cfg(test)]
-mod tests;

@@ -33,6 +33,3 @@ pub use liveness::LivenessProperty;
 pub use model::Moves;
 pub use state::State;
 pub use witnesses::Witness;
-
-#[cfg(test)]
-mod tests;

@@ -99,6 +99,13 @@ impl Faults {
     }
 }
 
+/// The name on the command line.
+impl serde::Serialize for Faults {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.name())
+    }
+}
+
 switches! { u32;
     /// Any member of the ISR can become the leader at any time.
     Elections = "elections",

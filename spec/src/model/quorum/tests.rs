@@ -5,7 +5,6 @@ use std::rc::Rc;
 
 use super::value::LEADER_CHANGE;
 use super::*;
-use crate::model::proof::tests::unused_steps;
 use crate::model::{Explorable, proof};
 use crate::quorum::mutant::{Mutant, Mutants};
 use crate::quorum::properties::Property;
@@ -54,7 +53,7 @@ fn a_single_dynamic_voter_is_safe() {
 
 /// The cache returns the same results as stepping every world.
 #[test]
-#[ignore = "searches long: bash .ci/run --all models"]
+#[ignore = "searches long: bash .ci/run --all liveness"]
 fn cached_steps_equal_computed_steps() {
     let deferred = Bounds { snapshots: Snapshots::Deferred, ..bounds(3, 1, 1, Some(1), true) };
     let assumed = Bounds { assumes_pre_votes: true, ..bounds(4, 1, 0, None, true) };
@@ -168,7 +167,7 @@ fn deferred_snapshots_require_whole_rpcs() {
 /// With assumed pre-votes, nodes reach the same states as with requested ones, except for the
 /// granted pre-votes. This holds as long as a pre-vote depends only on the epoch and the log.
 #[test]
-#[ignore = "searches long: bash .ci/run --all models"]
+#[ignore = "searches long: bash .ci/run --all liveness"]
 fn assumed_pre_votes_leave_no_world_out() {
     let without_pre_votes = |state: &Packed| {
         let mut world = state.world();
@@ -352,19 +351,6 @@ fn every_step_changes_a_field() {
             }
         }
     }
-}
-
-/// Each path of a model is one of the proof, and these searches need each step of the proof.
-#[test]
-fn paths_are_those_of_the_proof() {
-    let models = [
-        bounds(2, 1, 1, None, true),
-        changing(2, 1, (1, 1, 1)),
-        // A crash keeps or loses a change of the voters, and the only voter is elected again.
-        Bounds { epochs: 2, ..changing(2, 1, (1, 0, 0)) },
-        Bounds { snapshots: Snapshots::Deferred, ..bounds(2, 1, 0, None, true) },
-    ];
-    assert!(unused_steps(models.map(|bounds| QuorumModel::new(bounds).unwrap())).is_empty());
 }
 
 /// The first rule that each bug breaks in a search without history, or the relation that differs.

@@ -33,6 +33,3 @@ pub use state::State;
 pub use witnesses::Witness;
 
 aliases_of!(State);
-
-#[cfg(test)]
-mod tests;

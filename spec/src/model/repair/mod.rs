@@ -44,6 +44,3 @@ pub use log::Content;
 pub use model::Repairs;
 pub use state::State;
 pub use witnesses::Witness;
-
-#[cfg(test)]
-mod tests;

@@ -38,6 +38,3 @@ pub use state::State;
 pub use witnesses::Witness;
 
 aliases_of!(State);
-
-#[cfg(test)]
-mod tests;

@@ -33,6 +33,3 @@ pub use bounds::{Bounds, BoundsError};
 pub use model::{SenderModel, Senders};
 pub use state::State;
 pub use witnesses::Witness;
-
-#[cfg(test)]
-mod tests;

@@ -51,6 +51,3 @@ pub use state::State;
 pub use witnesses::Witness;
 
 pub use crate::share::mutant;
-
-#[cfg(test)]
-mod tests;

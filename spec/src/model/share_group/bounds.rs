@@ -13,17 +13,21 @@ switches! {
 }
 
 /// Bounds of the explored state space.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Bounds {
-    pub(super) members: u8,
-    pub(super) changes: u8,
-    pub(super) faults: u8,
-    pub(super) with: Switches,
+    /// The number of members.
+    pub members: u8,
+    /// The number of joins, leaves, requests of administrators, and changes of the topic.
+    pub changes: u8,
+    /// The number of faults.
+    pub faults: u8,
+    /// Further actions and variants.
+    pub with: Switches,
 }
 
 impl Bounds {
-    /// Creates bounds. Changes are joins, leaves, requests of administrators, and changes of the
-    /// topic.
+    /// Creates bounds.
     pub fn new(members: u8, changes: u8, faults: u8, with: Switches) -> Self {
         Self { members, changes, faults, with }
     }

@@ -41,6 +41,3 @@ pub use liveness::{LiveShareGroup, LivenessProperty};
 pub use model::ShareGroups;
 pub use state::State;
 pub use witnesses::Witness;
-
-#[cfg(test)]
-mod tests;

@@ -37,6 +37,3 @@ pub use liveness::{LiveStreamsGroup, LivenessProperty};
 pub use model::StreamsGroups;
 pub use state::State;
 pub use witnesses::Witness;
-
-#[cfg(test)]
-mod tests;

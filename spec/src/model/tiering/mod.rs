@@ -40,6 +40,3 @@ pub use liveness::LivenessProperty;
 pub use model::Tiering;
 pub use state::State;
 pub use witnesses::Witness;
-
-#[cfg(test)]
-mod tests;

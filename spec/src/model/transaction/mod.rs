@@ -48,6 +48,3 @@ pub use witnesses::Witness;
 
 aliases_of!(State);
 aliases_of!(LivenessProperty);
-
-#[cfg(test)]
-mod tests;

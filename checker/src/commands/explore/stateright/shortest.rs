@@ -6,8 +6,8 @@
 use std::fmt::Write as _;
 use std::sync::{Arc, Once, OnceLock};
 
-use kraftig_checker::engine::{Limits, Violation};
-use kraftig_checker::os::resident_bytes;
+use kraftig_engine::os::resident_bytes;
+use kraftig_engine::{Limits, Violation};
 use serde_json::{Value, json};
 
 use super::FITS;

@@ -42,14 +42,14 @@ const MAX_POLLS: usize = 4;
 
 /// What a prober may do.
 #[derive(Clone, Copy, Debug, Default)]
-struct Policy {
+pub struct Policy {
     /// Whether an ACL allows its writes. `None` without an authorizer.
-    is_allowed: Option<bool>,
+    pub is_allowed: Option<bool>,
     /// Its `producer_byte_rate`. One probe exceeds what any of them allows in all windows.
-    rate: Option<f64>,
+    pub rate: Option<f64>,
     /// `max.message.bytes` of the topic, which the canary's own batches never reach. It is set
     /// last, and differs from those before it. So a broker that shows it has the whole policy.
-    max_bytes: u32,
+    pub max_bytes: u32,
 }
 
 impl Policy {
@@ -75,7 +75,7 @@ impl Policy {
     }
 
     /// Returns the rules that apply to the response to a probe, and whether each holds.
-    fn judge(self, error: ErrorCode, is_throttled: bool) -> Vec<(Rule, bool)> {
+    pub fn judge(self, error: ErrorCode, is_throttled: bool) -> Vec<(Rule, bool)> {
         let mut results = vec![(Rule::QuotaTakesEffect, is_throttled == self.rate.is_some())];
         let is_denied = error == ErrorCode::TOPIC_AUTHORIZATION_FAILED;
         // Other errors concern the partition, which may be offline.
@@ -273,40 +273,4 @@ fn first_key(batch: &Batch) -> Option<Vec<u8>> {
     let records = batch.records(usize::MAX).ok()?;
     let first = records.iter().next()?.ok()?;
     first.key.map(<[u8]>::to_vec)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const OPEN: Policy = Policy { is_allowed: Some(true), rate: None, max_bytes: 4000 };
-
-    fn broken(policy: Policy, error: ErrorCode, is_throttled: bool) -> Vec<Rule> {
-        let results = policy.judge(error, is_throttled).into_iter();
-        results.filter(|(_, holds)| !holds).map(|(rule, _)| rule).collect()
-    }
-
-    #[test]
-    fn a_probe_is_refused_exactly_if_the_policy_says_so() {
-        let (denied, small) =
-            (Policy { is_allowed: Some(false), ..OPEN }, Policy { max_bytes: 2000, ..OPEN });
-        for (policy, refusal, rule) in [
-            (denied, ErrorCode::TOPIC_AUTHORIZATION_FAILED, Rule::AclTakesEffect),
-            (small, ErrorCode::MESSAGE_TOO_LARGE, Rule::TopicSettingTakesEffect),
-        ] {
-            assert!(broken(policy, refusal, false).is_empty());
-            assert!(broken(OPEN, ErrorCode::NONE, false).is_empty());
-            assert_eq!(broken(policy, ErrorCode::NONE, false), [rule]);
-            assert_eq!(broken(OPEN, refusal, false), [rule]);
-            assert!(broken(policy, ErrorCode::KAFKA_STORAGE_ERROR, false).is_empty());
-        }
-    }
-
-    #[test]
-    fn a_probe_is_throttled_exactly_if_it_has_a_quota() {
-        let limited = Policy { rate: Some(100.0), ..OPEN };
-        assert!(broken(limited, ErrorCode::NONE, true).is_empty());
-        assert_eq!(broken(limited, ErrorCode::NONE, false), [Rule::QuotaTakesEffect]);
-        assert_eq!(broken(OPEN, ErrorCode::NONE, true), [Rule::QuotaTakesEffect]);
-    }
 }

@@ -15,54 +15,54 @@ use crate::cluster::world::Lifetime;
 
 /// A request of an administrator with its response.
 #[derive(Clone, Debug)]
-pub(super) struct Call {
+pub struct Call {
     /// The request and its receiver.
-    pub(super) description: String,
-    pub(super) began: Duration,
-    pub(super) ended: Duration,
-    pub(super) error: ErrorCode,
+    pub description: String,
+    pub began: Duration,
+    pub ended: Duration,
+    pub error: ErrorCode,
     /// Whether the receiver is a controller.
-    pub(super) is_direct: bool,
+    pub is_direct: bool,
     /// The high watermark of the controller right after its response, if it is known.
-    pub(super) high_watermark: Option<i64>,
+    pub high_watermark: Option<i64>,
 }
 
 /// A condition on the states before and after a batch.
 type StepCondition = Box<dyn Fn(&State, &State) -> bool>;
 
 /// A call whose response is true at the batches for which `holds` returns true.
-pub(super) struct Change {
-    pub(super) call: Call,
-    pub(super) holds: StepCondition,
+pub struct Change {
+    pub call: Call,
+    pub holds: StepCondition,
 }
 
 /// A call that must not have an effect.
-pub(super) struct Refusal {
+pub struct Refusal {
     pub(super) call: Call,
     pub(super) has_effect: Box<dyn Fn(&State) -> bool>,
 }
 
 /// What a listener has shown.
-pub(super) struct Reading {
-    pub(super) node: i32,
-    pub(super) role: Role,
+pub struct Reading {
+    pub node: i32,
+    pub role: Role,
     /// Readings of a listener with the same number are from the same process.
-    pub(super) connection: u32,
-    pub(super) began: Duration,
-    pub(super) view: View,
-    pub(super) lines: Lines,
+    pub connection: u32,
+    pub began: Duration,
+    pub view: View,
+    pub lines: Lines,
 }
 
 /// Each list is in the order of the responses.
 #[derive(Default)]
-pub(super) struct History {
-    pub(super) changes: Vec<Change>,
-    pub(super) refusals: Vec<Refusal>,
-    pub(super) readings: Vec<Reading>,
-    pub(super) offline_directories: Vec<OfflineDirectory>,
-    pub(super) quorum: Samples,
+pub struct History {
+    pub changes: Vec<Change>,
+    pub refusals: Vec<Refusal>,
+    pub readings: Vec<Reading>,
+    pub offline_directories: Vec<OfflineDirectory>,
+    pub quorum: Samples,
     /// The start of each process whose request to register was seen, by its incarnation id.
-    pub(super) incarnations: BTreeMap<Uuid, Duration>,
+    pub incarnations: BTreeMap<Uuid, Duration>,
 }
 
 impl fmt::Display for Call {
@@ -75,7 +75,7 @@ impl fmt::Display for Call {
 impl History {
     /// Compares the history with all states of the committed log. `session` is the timeout of a
     /// broker's session.
-    pub(super) fn check(
+    pub fn check(
         &self,
         states: &[State],
         lifetimes: &[Lifetime],

@@ -15,7 +15,7 @@ use crate::cluster::workloads::metadata::State;
 use crate::cluster::world::{Lifetime, directory_id};
 
 /// A log directory that a broker has shown as offline between two times.
-pub(super) struct OfflineDirectory {
+pub struct OfflineDirectory {
     pub(super) node: i32,
     pub(super) index: usize,
     pub(super) began: Duration,

@@ -8,13 +8,11 @@ mod administrator;
 mod canary;
 mod cluster;
 mod configs;
-mod enforcement;
-mod history;
+pub mod enforcement;
+pub mod history;
 mod lifecycle;
 mod observer;
-mod quorum;
-#[cfg(test)]
-mod tests;
+pub mod quorum;
 mod topics;
 
 use std::cell::{Cell, RefCell};

@@ -10,16 +10,16 @@ use crate::cluster::anomaly::Anomaly;
 use crate::cluster::workloads::metadata::State;
 
 /// The state of a controller at some moment between two times.
-pub(super) struct Sample {
-    pub(super) node: i32,
-    pub(super) began: Duration,
-    pub(super) ended: Duration,
-    pub(super) standing: Standing,
+pub struct Sample {
+    pub node: i32,
+    pub began: Duration,
+    pub ended: Duration,
+    pub standing: Standing,
 }
 
 /// The samples of all controllers. Those of one controller do not overlap.
 #[derive(Default)]
-pub(super) struct Samples(Vec<Sample>);
+pub struct Samples(Vec<Sample>);
 
 impl Sample {
     fn is_of_leader(&self) -> bool {
@@ -38,7 +38,7 @@ impl Sample {
 
 impl Samples {
     /// Adds a sample, unless it shows another history or contradicts an earlier one.
-    pub(super) fn add(&mut self, sample: Sample) -> Result<(), Anomaly> {
+    pub fn add(&mut self, sample: Sample) -> Result<(), Anomaly> {
         let Standing { trouble, trouble_message, .. } = &sample.standing;
         let is_split = [Trouble::Strangers as i8, Trouble::Contradicted as i8].contains(trouble);
         Rule::OneMetadataHistory.require(!is_split, || {

@@ -10,7 +10,7 @@ use super::Rule;
 use crate::cluster::anomaly::Anomaly;
 
 #[derive(Debug, Default)]
-pub(in super::super) struct Deletions(Vec<Deletion>);
+pub struct Deletions(Vec<Deletion>);
 
 #[derive(Debug)]
 struct Deletion {
@@ -24,12 +24,12 @@ struct Deletion {
 
 impl Deletions {
     /// Adds the successful response of a broker to a request for `offset`.
-    pub(in super::super) fn add(&mut self, offset: i64, node: i32, acknowledged_at: Duration) {
+    pub fn add(&mut self, offset: i64, node: i32, acknowledged_at: Duration) {
         self.0.push(Deletion { offset, node, acknowledged_at, epoch: None });
     }
 
     /// Notes that a broker has served a request with this current leader epoch.
-    pub(in super::super) fn served_in(&mut self, epoch: i32, node: i32, requested_at: Duration) {
+    pub fn served_in(&mut self, epoch: i32, node: i32, requested_at: Duration) {
         for deletion in &mut self.0 {
             if deletion.node == node && deletion.acknowledged_at <= requested_at {
                 deletion.epoch.get_or_insert(epoch);
@@ -39,7 +39,7 @@ impl Deletions {
 
     /// Checks an offset that a broker serves, or at which its log starts. `leads` is its leader
     /// epoch, if it is known to respond as the leader.
-    pub(in super::super) fn check(
+    pub fn check(
         &self,
         offset: i64,
         node: i32,
@@ -62,28 +62,5 @@ impl Deletions {
                 deletion.node, deletion.offset, deletion.acknowledged_at
             )
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_deletion_binds_its_broker_and_all_later_leaders() {
-        let at = Duration::from_secs;
-        let mut deletions = Deletions::default();
-        deletions.add(60, 1, at(2));
-        deletions.served_in(3, 1, at(1));
-        deletions.served_in(4, 2, at(3));
-        assert!(deletions.check(0, 2, Some(4), at(3)).is_ok(), "node 1 may lead a later epoch");
-
-        deletions.served_in(5, 1, at(3));
-        assert!(deletions.check(59, 1, None, at(4)).is_err());
-        assert!(deletions.check(59, 2, Some(6), at(4)).is_err());
-        assert!(deletions.check(60, 2, Some(6), at(4)).is_ok());
-        assert!(deletions.check(0, 2, Some(4), at(4)).is_ok(), "a deposed leader");
-        assert!(deletions.check(0, 3, None, at(4)).is_ok(), "a follower");
-        assert!(deletions.check(0, 1, Some(5), at(1)).is_ok(), "an earlier request");
     }
 }

@@ -13,10 +13,10 @@
 //! | [`deletions`] | checks that deleted records stay deleted, also for the workload `records` |
 
 mod deleter;
-mod deletions;
-mod values;
+pub mod deletions;
+pub mod values;
 mod writer;
-mod writes;
+pub mod writes;
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -55,7 +55,7 @@ const REPLICAS: i16 = 3;
 /// How the topic removes records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) enum Removal {
+pub enum Removal {
     /// Compaction that soon purges tombstones and markers.
     #[default]
     Purges,

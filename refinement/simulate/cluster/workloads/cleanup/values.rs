@@ -25,12 +25,12 @@ const RETRY: Duration = Duration::from_millis(500);
 
 /// What a consumer has read from a replica, up to its last stable offset.
 #[derive(Debug, Default)]
-pub(super) struct Values {
-    pub(super) node: i32,
-    high_watermark: i64,
-    stable_offset: i64,
+pub struct Values {
+    pub node: i32,
+    pub high_watermark: i64,
+    pub stable_offset: i64,
     /// The offset and the value of the last record of each key.
-    pub(super) last: BTreeMap<Bytes, (i64, Option<Bytes>)>,
+    pub last: BTreeMap<Bytes, (i64, Option<Bytes>)>,
 }
 
 impl Values {
@@ -50,7 +50,7 @@ impl Values {
     }
 
     /// Adds a Fetch response. Returns the end of its last batch.
-    fn add(&mut self, data: PartitionData) -> Result<Option<i64>, BatchError> {
+    pub fn add(&mut self, data: PartitionData) -> Result<Option<i64>, BatchError> {
         (self.high_watermark, self.stable_offset) = (data.high_watermark, data.last_stable_offset);
         let mut later = data.aborted_transactions.unwrap_or_default();
         let (mut aborting, mut end) = (BTreeSet::new(), None);
@@ -75,7 +75,7 @@ impl Values {
     }
 
     /// Compares two replicas as far as both were read. The partition may still be written.
-    fn compare(&self, other: &Self) -> Result<(), Anomaly> {
+    pub fn compare(&self, other: &Self) -> Result<(), Anomaly> {
         let nodes = format!("nodes {} and {}", self.node, other.node);
         let ends = [self, other].map(|it| (it.high_watermark, it.stable_offset));
         let is_held_back = |one: (i64, i64), two: (i64, i64)| one.0 >= two.0 && one.1 < two.1;
@@ -158,66 +158,4 @@ async fn read_replicas(
         replicas.push(Values::read(topic, brokers, *node, partition).await?);
     }
     Some(replicas)
-}
-
-#[cfg(test)]
-mod tests {
-    use kraftig_wire::batch::BatchBuilder;
-    use kraftig_wire::messages::fetch_response::AbortedTransaction;
-
-    use super::*;
-
-    /// Returns a replica with this high watermark and last stable offset, and the last record of
-    /// its only key.
-    fn replica(ends: (i64, i64), last: Option<(i64, Option<&'static str>)>) -> Values {
-        let last =
-            last.map(|(offset, value)| (Bytes::from("key"), (offset, value.map(Bytes::from))));
-        Values {
-            node: 1,
-            high_watermark: ends.0,
-            stable_offset: ends.1,
-            last: last.into_iter().collect(),
-        }
-    }
-
-    #[test]
-    fn a_purged_tombstone_equals_one_that_remains() {
-        let purged = replica((9, 9), None);
-        assert!(purged.compare(&replica((9, 9), Some((4, None)))).is_ok());
-        assert!(purged.compare(&replica((9, 9), Some((2, Some("old"))))).is_err());
-    }
-
-    #[test]
-    fn only_a_later_record_explains_another_value() {
-        let behind = replica((5, 5), Some((2, Some("old"))));
-        assert!(behind.compare(&replica((9, 9), Some((5, Some("new"))))).is_ok());
-        assert!(behind.compare(&replica((9, 9), Some((4, Some("new"))))).is_err());
-    }
-
-    #[test]
-    fn a_transaction_is_open_on_all_replicas_or_on_none() {
-        let complete = replica((9, 9), None);
-        assert!(complete.compare(&replica((8, 3), None)).is_ok());
-        assert!(complete.compare(&replica((9, 3), None)).is_err());
-    }
-
-    #[test]
-    fn an_aborted_record_has_no_value() {
-        let keys = |producer_id| {
-            let mut batch = BatchBuilder::new_transactional(0, 0, 0, 7, 0);
-            batch.push(Some(&b"key"[..]), Some(&b"value"[..]));
-            let data = PartitionData {
-                aborted_transactions: Some(vec![AbortedTransaction {
-                    producer_id,
-                    first_offset: 0,
-                }]),
-                records: Some(batch.build()),
-                ..PartitionData::default()
-            };
-            let mut values = Values::default();
-            assert_eq!(values.add(data).ok(), Some(Some(1)));
-            values.last.len()
-        };
-        assert_eq!((keys(7), keys(8)), (0, 1));
-    }
 }

@@ -7,12 +7,12 @@ mod client;
 mod consumers;
 mod descriptions;
 mod embedded;
-mod history;
+pub mod history;
 mod members;
 mod offsets;
 mod removals;
 mod stream;
-pub(super) mod streams;
+pub mod streams;
 mod transactions;
 
 use std::cell::Cell;

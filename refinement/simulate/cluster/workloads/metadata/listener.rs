@@ -24,7 +24,7 @@ pub(crate) const CLIENT_ID: &str = "admin";
 
 /// The part of a node that a listener belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Role {
+pub enum Role {
     Broker,
     Controller,
 }

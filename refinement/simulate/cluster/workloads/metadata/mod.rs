@@ -4,10 +4,10 @@
 //! all changes, so everything that a node shows can be compared with it.
 
 mod invariants;
-mod listener;
+pub mod listener;
 mod log;
-mod replicated;
-mod views;
+pub mod replicated;
+pub mod views;
 
 use kraftig_spec::controller::{Broker, Image, Partition};
 use kraftig_spec::types::NodeId;
@@ -33,14 +33,14 @@ anomalies! {
 
 /// The metadata after a committed batch.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct State {
+pub struct State {
     /// The end offset of the batch.
-    pub(crate) end: i64,
+    pub end: i64,
     /// The epoch of the leader that has appended it.
-    pub(crate) epoch: i32,
-    pub(crate) image: Image,
+    pub epoch: i32,
+    pub image: Image,
     /// `None` while the voters are static.
-    pub(crate) voters: Option<Vec<i32>>,
+    pub voters: Option<Vec<i32>>,
 }
 
 impl State {

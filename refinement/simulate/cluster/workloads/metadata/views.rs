@@ -40,7 +40,7 @@ pub(crate) type Lines = BTreeSet<String>;
 
 /// A part of the metadata. Each node describes it from its own copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum View {
+pub enum View {
     /// The response to Metadata.
     Leaders,
     /// The response to `DescribeTopicPartitions`, which adds the ELRs.

@@ -9,11 +9,11 @@
 //! | [`history`] | checks them |
 
 mod consumers;
-mod history;
+pub mod history;
 mod observer;
 mod producers;
-mod raw;
-mod record;
+pub mod raw;
+pub mod record;
 mod shared;
 
 use std::rc::Rc;

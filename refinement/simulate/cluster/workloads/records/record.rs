@@ -7,11 +7,11 @@ use kraftig_wire::batch::{self, Batch, BatchError};
 
 /// The identity of a record.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Id {
+pub struct Id {
     /// The number of its producer, from 1 on.
-    pub(super) writer: u32,
+    pub writer: u32,
     /// Increases in the order in which the producer sends its records.
-    pub(super) number: u32,
+    pub number: u32,
 }
 
 impl Id {
@@ -32,12 +32,12 @@ impl fmt::Display for Id {
 
 /// The content of a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Record {
-    pub(super) id: Id,
-    pub(super) key: Option<Bytes>,
+pub struct Record {
+    pub id: Id,
+    pub key: Option<Bytes>,
     /// The id, followed by spaces. A tombstone has its id in a header.
-    pub(super) value: Option<Bytes>,
-    pub(super) timestamp: i64,
+    pub value: Option<Bytes>,
+    pub timestamp: i64,
 }
 
 impl Record {

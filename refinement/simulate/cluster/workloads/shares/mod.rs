@@ -6,7 +6,7 @@
 
 mod administrator;
 mod consumer;
-mod history;
+pub mod history;
 mod producer;
 
 use std::cell::RefCell;
@@ -47,11 +47,11 @@ const BACKOFF: Duration = Duration::from_millis(200);
 
 /// The configuration of the group.
 #[derive(Clone, Copy, Debug)]
-struct GroupSettings {
-    delivery_limit: i16,
-    is_read_committed: bool,
+pub struct GroupSettings {
+    pub delivery_limit: i16,
+    pub is_read_committed: bool,
     /// Whether `share.auto.offset.reset` is `latest`.
-    starts_at_end: bool,
+    pub starts_at_end: bool,
 }
 
 /// What the clients share.

@@ -16,14 +16,14 @@ use crate::requests::END_WITH_EPOCH;
 
 /// A response with a producer id and an epoch.
 #[derive(Clone, Debug)]
-pub(super) struct Grant {
+pub struct Grant {
     /// `None` for an idempotent producer.
-    transactional_id: Option<Str>,
-    producer: Producer,
+    pub transactional_id: Option<Str>,
+    pub producer: Producer,
     /// The producer in the request. The same request may then get the same response again.
-    former: Option<Producer>,
-    requested_at: Duration,
-    responded_at: Duration,
+    pub former: Option<Producer>,
+    pub requested_at: Duration,
+    pub responded_at: Duration,
 }
 
 impl Grant {
@@ -72,11 +72,11 @@ impl Grant {
 
 /// The grants by producer id.
 #[derive(Debug, Default)]
-pub(super) struct Grants(BTreeMap<i64, Vec<Grant>>);
+pub struct Grants(BTreeMap<i64, Vec<Grant>>);
 
 impl Grants {
     /// Checks that the producer id has had no other owner.
-    pub(super) fn check_id(&self, grant: &Grant) -> Result<(), Anomaly> {
+    pub fn check_id(&self, grant: &Grant) -> Result<(), Anomaly> {
         let Some(first) = self.of_same_id(grant).first() else {
             Rule::ProducerIdHasOneOwner.checked();
             return Ok(());
@@ -94,7 +94,7 @@ impl Grants {
     }
 
     /// Checks that a new producer gets an unused epoch, above all earlier ones.
-    pub(super) fn check_epoch(&self, grant: &Grant) -> Result<(), Anomaly> {
+    pub fn check_epoch(&self, grant: &Grant) -> Result<(), Anomaly> {
         let epoch = grant.producer.epoch;
         if grant.former.is_some() {
             return Ok(());
@@ -111,39 +111,11 @@ impl Grants {
         })
     }
 
-    pub(super) fn add(&mut self, grant: Grant) {
+    pub fn add(&mut self, grant: Grant) {
         self.0.entry(grant.producer.id).or_default().push(grant);
     }
 
     fn of_same_id(&self, grant: &Grant) -> &[Grant] {
         self.0.get(&grant.producer.id).map_or(&[], Vec::as_slice)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn grant(id: &str, epoch: i16, requested_at_s: u64) -> Grant {
-        let requested_at = Duration::from_secs(requested_at_s);
-        Grant {
-            transactional_id: Some(id.into()),
-            producer: Producer { id: 7, epoch },
-            former: None,
-            requested_at,
-            responded_at: requested_at + Duration::from_secs(2),
-        }
-    }
-
-    #[test]
-    fn only_concurrent_requests_get_their_epochs_in_any_order() {
-        let mut grants = Grants::default();
-        grants.add(grant("a", 5, 0));
-        assert!(grants.check_epoch(&grant("a", 4, 1)).is_ok());
-        assert!(grants.check_epoch(&grant("a", 5, 1)).is_err());
-        assert!(grants.check_epoch(&grant("a", 4, 3)).is_err());
-        assert!(grants.check_epoch(&grant("a", 6, 3)).is_ok());
-        assert!(grants.check_id(&grant("a", 6, 3)).is_ok());
-        assert!(grants.check_id(&grant("b", 6, 3)).is_err());
     }
 }

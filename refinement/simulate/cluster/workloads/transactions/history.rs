@@ -12,7 +12,7 @@ use crate::cluster::anomaly::Anomaly;
 
 /// The transactions of all producers.
 #[derive(Debug, Default)]
-pub(super) struct History {
+pub struct History {
     /// In the order in which they have begun. The index is the number of a transaction.
     pub(super) transactions: Vec<Transaction>,
     producers: Vec<Producer>,
@@ -36,7 +36,7 @@ struct Producer {
 
 /// The index of a producer in the history.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct ProducerIndex(usize);
+pub struct ProducerIndex(usize);
 
 /// A transaction, as its client sees it.
 #[derive(Debug)]
@@ -62,7 +62,7 @@ pub(super) struct Transaction {
 
 /// How a transaction has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub enum Outcome {
     Committed,
     Aborted,
 }
@@ -80,9 +80,9 @@ pub(super) struct Record {
 
 /// Identifies a record. Its text is the value of the record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct RecordId {
-    pub(crate) transaction: usize,
-    pub(crate) index: usize,
+pub struct RecordId {
+    pub transaction: usize,
+    pub index: usize,
 }
 
 impl RecordId {
@@ -122,7 +122,7 @@ impl Transaction {
 
 impl History {
     /// Adds a producer that has just received its id and epoch.
-    pub(super) fn add_producer(&mut self, id: &Str, requested_at: Duration) -> ProducerIndex {
+    pub fn add_producer(&mut self, id: &Str, requested_at: Duration) -> ProducerIndex {
         let transactional_id = id.clone();
         self.producers.push(Producer { transactional_id, requested_at, initialized_at: now() });
         ProducerIndex(self.producers.len() - 1)
@@ -139,7 +139,7 @@ impl History {
     }
 
     /// Adds a transaction, and returns its number.
-    pub(super) fn begin(&mut self, client: &str, producer: ProducerIndex) -> usize {
+    pub fn begin(&mut self, client: &str, producer: ProducerIndex) -> usize {
         let number = self.transactions.len();
         tracing::debug!("Transaction {number} begins");
         self.transactions.push(Transaction {
@@ -159,7 +159,7 @@ impl History {
     }
 
     /// Adds a record that is about to be sent.
-    pub(super) fn write(&mut self, number: usize, partition: i32, input: Option<i64>) -> RecordId {
+    pub fn write(&mut self, number: usize, partition: i32, input: Option<i64>) -> RecordId {
         let records = &mut self.transactions[number].records;
         records.push(Record { partition, input, sent_at: now(), offset: None });
         RecordId { transaction: number, index: records.len() - 1 }
@@ -171,7 +171,7 @@ impl History {
     }
 
     /// Adds the acknowledgement of a record, which may be that of a repeated request.
-    pub(super) fn acknowledge(&mut self, id: RecordId, offset: i64) -> Result<(), Anomaly> {
+    pub fn acknowledge(&mut self, id: RecordId, offset: i64) -> Result<(), Anomaly> {
         tracing::debug!("Record {id} is acknowledged at offset {offset}");
         let record = &mut self.transactions[id.transaction].records[id.index];
         let (first, sent_at) = (*record.offset.get_or_insert(offset), record.sent_at);
@@ -182,18 +182,18 @@ impl History {
     }
 
     /// Adds the offset of a group that is about to be sent.
-    pub(super) fn send_offset(&mut self, number: usize, offset: GroupOffset) {
+    pub fn send_offset(&mut self, number: usize, offset: GroupOffset) {
         self.transactions[number].offset = Some(offset);
     }
 
     /// Notes that the client is about to commit.
-    pub(super) fn request_commit(&mut self, number: usize) {
+    pub fn request_commit(&mut self, number: usize) {
         tracing::debug!("Transaction {number} is to be committed");
         self.transactions[number].commit_requested_at = Some(now());
     }
 
     /// Adds the acknowledgement of a commit or an abort.
-    pub(super) fn end(&mut self, number: usize, outcome: Outcome) -> Result<(), Anomaly> {
+    pub fn end(&mut self, number: usize, outcome: Outcome) -> Result<(), Anomaly> {
         tracing::debug!("Transaction {number} is acknowledged as {outcome:?}");
         let transaction = &mut self.transactions[number];
         transaction.outcome = Some(outcome);
@@ -233,7 +233,7 @@ impl History {
     }
 
     /// Exempts the latest transaction of a client from the checks of its outcome.
-    pub(super) fn mark_ambiguous(&mut self, client: &str, why: &'static str) {
+    pub fn mark_ambiguous(&mut self, client: &str, why: &'static str) {
         if let Some(transaction) = self.transactions.iter_mut().rfind(|it| it.client == client) {
             tracing::debug!("Transaction {} is ambiguous: {why}", transaction.number);
             transaction.ambiguity = Some(why);
@@ -241,7 +241,7 @@ impl History {
     }
 
     /// Lets the next transaction of a copier begin at an earlier input.
-    pub(super) fn mark_outdated(&mut self, client: &str) {
+    pub fn mark_outdated(&mut self, client: &str) {
         tracing::debug!("The offset of {client} may be that of a former coordinator");
         self.outdated_clients.insert(client.to_owned());
     }

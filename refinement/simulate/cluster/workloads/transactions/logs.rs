@@ -22,24 +22,24 @@ pub(crate) const ABORT_KEY: &[u8] = &[0, 0, 0, 0];
 
 /// A record or a marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Entry {
-    pub(super) producer: Producer,
-    pub(super) content: Content,
+pub struct Entry {
+    pub producer: Producer,
+    pub content: Content,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Content {
+pub enum Content {
     Record { id: RecordId, sequence: i32 },
     Marker(Outcome),
 }
 
 /// Entries of a partition by offset.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Log(pub(super) BTreeMap<i64, Entry>);
+pub struct Log(pub BTreeMap<i64, Entry>);
 
 impl Log {
     /// Returns the offset after the last entry.
-    pub(super) fn end(&self) -> i64 {
+    pub fn end(&self) -> i64 {
         self.0.last_key_value().map_or(0, |(offset, _)| offset + 1)
     }
 

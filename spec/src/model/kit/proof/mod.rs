@@ -76,6 +76,3 @@ impl fmt::Display for BrokenRule {
         }
     }
 }
-
-#[cfg(test)]
-pub(in crate::model) mod tests;

@@ -1,6 +1,5 @@
 use super::*;
 use crate::model::System as _;
-use crate::model::kit::checked::count;
 use crate::types::Offset;
 
 #[test]
@@ -16,20 +15,5 @@ fn the_initial_world_is_healthy() {
             let held: Vec<_> = member.history.marks().held.values().copied().collect();
             assert_eq!(held, [end; 3]);
         }
-    }
-}
-
-#[test]
-fn counts() {
-    for (accident, states) in [
-        (Accident::None, 290),
-        (Accident::Blank, 7_765),
-        (Accident::Standalone, 4_154),
-        (Accident::OtherVoters, 1_640),
-        (Accident::Damaged, 1_523),
-        (Accident::LostVote, 2_643),
-        (Accident::Restored, 3_323),
-    ] {
-        assert_eq!(count::<Accidents>(Bounds::of(accident, 1, 0)), states, "{accident:?}");
     }
 }

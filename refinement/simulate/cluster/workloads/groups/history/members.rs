@@ -18,13 +18,13 @@ use crate::cluster::anomaly::Anomaly;
 /// Coordinators round their clocks, and the hosts of a step have different times.
 const CLOCK_ERROR: Duration = Duration::from_millis(20);
 
-pub(super) type Partitions = BTreeSet<Partition>;
+pub type Partitions = BTreeSet<Partition>;
 
 /// The member that a request names.
 #[derive(Clone, Debug)]
-pub(super) struct Identity {
-    pub(super) id: Str,
-    pub(super) instance: Option<Str>,
+pub struct Identity {
+    pub id: Str,
+    pub instance: Option<Str>,
 }
 
 impl Identity {
@@ -36,10 +36,10 @@ impl Identity {
 
 /// A request with which a member gives up partitions.
 #[derive(Debug)]
-pub(super) struct Release {
-    pub(super) member: Identity,
+pub struct Release {
+    pub member: Identity,
     /// The partitions that it keeps. `None` if it joins or leaves, and so starts again.
-    pub(super) kept: Option<Partitions>,
+    pub kept: Option<Partitions>,
 }
 
 /// What a member has received since it last joined or left.
@@ -69,7 +69,7 @@ struct Member {
 
 /// The history of the members of a group.
 #[derive(Debug)]
-pub(super) struct Members {
+pub struct Members {
     group: Str,
     /// The session timeout of all members. No rebalance timeout is shorter.
     session: Duration,
@@ -89,7 +89,7 @@ pub(super) struct Members {
 }
 
 impl Members {
-    pub(super) fn new(group: Str, session: Duration) -> Self {
+    pub fn new(group: Str, session: Duration) -> Self {
         Self {
             group,
             session,
@@ -103,25 +103,25 @@ impl Members {
         }
     }
 
-    pub(super) fn uses(&mut self, protocol: GroupProtocol) {
+    pub fn uses(&mut self, protocol: GroupProtocol) {
         if !self.protocols.contains(&protocol) {
             self.protocols.push(protocol);
         }
     }
 
-    pub(super) fn uses_tasks(&mut self) {
+    pub fn uses_tasks(&mut self) {
         self.has_tasks = true;
     }
 
     /// Notes a request that gives up partitions.
-    pub(super) fn release_requested(&mut self, view: &View, release: Release) {
+    pub fn release_requested(&mut self, view: &View, release: Release) {
         self.release(view, &release);
         self.pending.insert(view.request(), release);
     }
 
     /// Notes the response to such a request, whatever it is. Returns whether the member has neither
     /// joined nor left with another request in the meantime.
-    pub(super) fn release_answered(&mut self, view: &View, identity: &Identity) -> bool {
+    pub fn release_answered(&mut self, view: &View, identity: &Identity) -> bool {
         let release = self.pending.remove(&view.request());
         let is_undisturbed = self.is_undisturbed(view, identity);
         if let Some(release) = release {
@@ -155,7 +155,7 @@ impl Members {
 
     /// Checks a successful heartbeat or commit of an undisturbed member. `epoch` is the one that
     /// the member has afterwards.
-    pub(super) fn accepted(
+    pub fn accepted(
         &self,
         view: &View,
         what: &str,
@@ -209,7 +209,7 @@ impl Members {
 
     /// Checks the result of a commit for the partition of a task. A static member is exempt,
     /// because its tasks begin with the epoch 0 when it returns.
-    pub(super) fn check_task(
+    pub fn check_task(
         &self,
         view: &View,
         identity: &Identity,
@@ -238,13 +238,13 @@ impl Members {
         })
     }
 
-    pub(super) fn committed(&mut self, view: &View) {
+    pub fn committed(&mut self, view: &View) {
         self.has_offsets_since.get_or_insert(view.now);
     }
 
     /// Notes a successful heartbeat of an undisturbed member that has nothing to revoke and need
     /// not rejoin. Its session restarts, and any later coordinator starts after the horizon.
-    pub(super) fn confirmed(&mut self, view: &View, identity: &Identity, epoch: i32) {
+    pub fn confirmed(&mut self, view: &View, identity: &Identity, epoch: i32) {
         if let Some((_, evidence)) = self.guaranteed_session(view, identity) {
             Rule::LiveMemberStays.case(view.excuse(evidence));
         }
@@ -259,7 +259,7 @@ impl Members {
 
     /// As [`confirmed`](Self::confirmed), for the classic protocol. A coordinator that is loading
     /// accepts any heartbeat, as in Kafka, so one after the end of a session shows nothing.
-    pub(super) fn confirmed_classic(&mut self, view: &View, identity: &Identity, epoch: i32) {
+    pub fn confirmed_classic(&mut self, view: &View, identity: &Identity, epoch: i32) {
         let session = self.session.saturating_sub(CLOCK_ERROR);
         let membership = &mut self.member(identity).membership;
         let Some((_, joined)) = &membership.epoch else { return };
@@ -270,7 +270,7 @@ impl Members {
     }
 
     /// Checks the response that an undisturbed member is unknown.
-    pub(super) fn unknown(&self, view: &View, identity: &Identity) -> Result<(), Anomaly> {
+    pub fn unknown(&self, view: &View, identity: &Identity) -> Result<(), Anomaly> {
         let Some((until, evidence)) = self.guaranteed_session(view, identity) else {
             return Ok(());
         };
@@ -291,7 +291,7 @@ impl Members {
     }
 
     /// Checks the epoch with which a member joins.
-    pub(super) fn joined(&self, view: &View, epoch: i32) -> Result<(), Anomaly> {
+    pub fn joined(&self, view: &View, epoch: i32) -> Result<(), Anomaly> {
         let earlier = self.epochs.iter().filter(|(_, evidence)| view.follows(evidence));
         let highest =
             earlier.max_by_key(|(earlier, evidence)| (view.includes(evidence), **earlier));
@@ -308,7 +308,7 @@ impl Members {
     }
 
     /// Checks the assignment of an undisturbed member.
-    pub(super) fn assigned(
+    pub fn assigned(
         &mut self,
         view: &View,
         identity: &Identity,

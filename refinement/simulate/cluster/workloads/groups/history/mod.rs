@@ -2,13 +2,11 @@
 //! it is written. So it also has the operations of `kraftig_client::Consumer`.
 
 mod member_messages;
-mod members;
+pub mod members;
 mod offset_messages;
-mod offsets;
+pub mod offsets;
 mod streams_messages;
-#[cfg(test)]
-mod tests;
-mod view;
+pub mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
 

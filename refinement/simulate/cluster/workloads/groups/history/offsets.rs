@@ -26,15 +26,15 @@ pub(super) type Transaction = (i64, i16);
 
 /// A committed offset.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Value {
-    pub(super) offset: i64,
-    pub(super) leader_epoch: i32,
-    pub(super) metadata: Str,
+pub struct Value {
+    pub offset: i64,
+    pub leader_epoch: i32,
+    pub metadata: Str,
 }
 
 /// What a cluster guarantees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in super::super) enum Durability {
+pub enum Durability {
     /// Acknowledged records may be lost.
     None,
     /// They survive, but a log may have fewer replicas than `min.insync.replicas`.
@@ -182,13 +182,13 @@ struct Rules {
 }
 
 /// The history of the offsets of all groups.
-pub(super) struct Offsets {
+pub struct Offsets {
     registers: BTreeMap<(Str, Partition), Register>,
     rules: Rules,
 }
 
 impl Offsets {
-    pub(super) fn new(durability: Durability) -> Self {
+    pub fn new(durability: Durability) -> Self {
         let rules = Rules { durability, committing: BTreeSet::new() };
         Self { registers: BTreeMap::new(), rules }
     }
@@ -200,7 +200,7 @@ impl Offsets {
     }
 
     /// Notes the request to commit an offset, or with `None` to delete it.
-    pub(super) fn requested(
+    pub fn requested(
         &mut self,
         view: &View,
         key: (Str, Partition),
@@ -211,7 +211,7 @@ impl Offsets {
         register(&mut self.registers, key).writes.push(write);
     }
 
-    pub(super) fn acknowledged(&mut self, view: &View, key: (Str, Partition)) {
+    pub fn acknowledged(&mut self, view: &View, key: (Str, Partition)) {
         let register = register(&mut self.registers, key);
         let Some(write) = requested_by(&mut register.writes, view) else { return };
         write.settled.push(view.evidence());
@@ -235,13 +235,13 @@ impl Offsets {
         register.check_reads(&self.rules)
     }
 
-    pub(super) fn commit_requested(&mut self, transaction: Transaction) {
+    pub fn commit_requested(&mut self, transaction: Transaction) {
         self.rules.committing.insert(transaction);
     }
 
     /// Notes the commit of a transaction. Stable reads must not have returned the values that it
     /// replaces since its offsets were acknowledged.
-    pub(super) fn committed(&mut self, transaction: Transaction) -> Result<(), Anomaly> {
+    pub fn committed(&mut self, transaction: Transaction) -> Result<(), Anomaly> {
         for register in self.registers.values_mut() {
             let own = register.writes.iter().filter(|it| it.transaction == Some(transaction));
             let mut acknowledged =
@@ -257,7 +257,7 @@ impl Offsets {
         Ok(())
     }
 
-    pub(super) fn read(
+    pub fn read(
         &mut self,
         view: &View,
         key: (Str, Partition),

@@ -34,16 +34,16 @@ impl fmt::Display for Evidence {
 
 /// A request to a coordinator, and how recent the state is that it finds.
 #[derive(Clone, Debug)]
-pub(super) struct View {
-    pub(super) client: Arc<str>,
-    pub(super) node: Node,
-    pub(super) connection: u64,
-    pub(super) correlation_id: Option<i32>,
-    pub(super) sent: Duration,
+pub struct View {
+    pub client: Arc<str>,
+    pub node: Node,
+    pub connection: u64,
+    pub correlation_id: Option<i32>,
+    pub sent: Duration,
     /// The time of the response, or that of the request while there is none.
-    pub(super) now: Duration,
+    pub now: Duration,
     /// The state includes all that was committed before this time.
-    pub(super) horizon: Duration,
+    pub horizon: Duration,
 }
 
 impl View {

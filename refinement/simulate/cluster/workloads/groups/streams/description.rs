@@ -17,16 +17,16 @@ use crate::cluster::settings::Mode;
 
 /// The group as its coordinator describes it.
 #[derive(Debug)]
-pub(super) struct Description {
-    state: Str,
-    members: usize,
+pub struct Description {
+    pub state: Str,
+    pub members: usize,
     /// The tasks of all members, each with the process of its member.
-    active: Vec<(Partition, Str)>,
-    standby: Vec<(Partition, Str)>,
+    pub active: Vec<(Partition, Str)>,
+    pub standby: Vec<(Partition, Str)>,
 }
 
 impl Description {
-    fn check(&self) -> Result<(), Anomaly> {
+    pub fn check(&self) -> Result<(), Anomaly> {
         let mut seen = BTreeSet::new();
         Rule::OneOwner.require(self.active.iter().all(|(task, _)| seen.insert(task)), || {
             format!("two members have the same active task in {self:?}")
@@ -74,26 +74,4 @@ fn of_process(tasks: &[TaskIds], process: &Str) -> impl Iterator<Item = (Partiti
         let partitions = it.partitions.iter();
         partitions.map(move |index| ((it.subtopology_id.clone(), *index), process.clone()))
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Returns the rule that is broken if these processes have the same task.
-    fn broken_rule(active: &[&str], standby: &[&str]) -> String {
-        let [active, standby] = [active, standby].map(|processes| {
-            processes.iter().map(|process| (("topic".into(), 0), Str::from(*process))).collect()
-        });
-        let description = Description { state: Str::default(), members: 3, active, standby };
-        description.check().err().map(|anomaly| anomaly.rule).unwrap_or_default()
-    }
-
-    #[test]
-    fn a_task_is_active_once_and_in_no_process_twice() {
-        assert_eq!(broken_rule(&["a"], &["b", "c"]), "");
-        assert_eq!(broken_rule(&["a", "b"], &[]), "OneOwner");
-        assert_eq!(broken_rule(&["a"], &["a"]), "OneRole");
-        assert_eq!(broken_rule(&["a"], &["b", "b"]), "OneRole");
-    }
 }

@@ -3,7 +3,7 @@
 //! The [`history`] checks it like a consumer group: an active task counts as the partition that it
 //! reads. For this, each subtopology has the name of its input topic.
 
-mod description;
+pub mod description;
 mod member;
 
 use std::cell::Cell;
@@ -84,7 +84,7 @@ async fn check_internal_topic(client: &mut Client, name: Str) {
     context.check(check_partitions(&name, partitions));
 }
 
-fn check_partitions(topic: &str, partitions: usize) -> Result<(), Anomaly> {
+pub fn check_partitions(topic: &str, partitions: usize) -> Result<(), Anomaly> {
     Rule::InternalTopicsAreCreated.require(partitions == STATEFUL_TASKS as usize, || {
         format!("{topic} has {partitions} partitions instead of {STATEFUL_TASKS}")
     })
@@ -110,17 +110,4 @@ fn topology() -> Topology {
         ..Subtopology::default()
     };
     Topology { epoch: 0, subtopologies: vec![selects, counts] }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_internal_topic_has_a_partition_for_each_task() {
-        let broken_rule =
-            |count| check_partitions("topic", count).err().map(|it| it.rule).unwrap_or_default();
-        let rule = "InternalTopicsAreCreated";
-        assert_eq!([1, 2, 3].map(broken_rule), [rule, "", rule]);
-    }
 }

@@ -3,13 +3,11 @@
 //! Most checks run when their response is added. [`History::finish`] has those that need the whole
 //! log.
 
-mod offsets;
-mod reads;
-pub(super) mod replicas;
-mod searches;
-#[cfg(test)]
-mod tests;
-mod writes;
+pub mod offsets;
+pub mod reads;
+pub mod replicas;
+pub mod searches;
+pub mod writes;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -102,7 +100,7 @@ anomalies! {
 
 /// How a topic removes records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Cleanup {
+pub enum Cleanup {
     Never,
     /// `retention.ms` or `retention.bytes`, with a limit that any record soon exceeds.
     Retention,
@@ -130,14 +128,14 @@ impl Cleanup {
 
 /// What the clients of a topic can rely on.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Guarantees {
+pub struct Guarantees {
     /// Whether committed records survive the faults.
-    pub(super) is_durable: bool,
+    pub is_durable: bool,
     /// Whether replicas stay on their brokers. A reassignment deletes logs.
-    pub(super) has_fixed_replicas: bool,
-    pub(super) cleanup: Cleanup,
+    pub has_fixed_replicas: bool,
+    pub cleanup: Cleanup,
     /// Whether the leader sets the timestamps.
-    pub(super) has_append_time: bool,
+    pub has_append_time: bool,
 }
 
 impl Guarantees {
@@ -149,11 +147,11 @@ impl Guarantees {
 
 /// A request of a client and its response.
 #[derive(Clone, Debug)]
-pub(super) struct Exchange {
-    pub(super) client: Arc<str>,
-    pub(super) node: i32,
-    pub(super) requested_at: Duration,
-    pub(super) responded_at: Duration,
+pub struct Exchange {
+    pub client: Arc<str>,
+    pub node: i32,
+    pub requested_at: Duration,
+    pub responded_at: Duration,
 }
 
 impl Exchange {
@@ -172,7 +170,7 @@ impl fmt::Display for Exchange {
 
 /// The history of a partition.
 #[derive(Debug)]
-pub(super) struct History {
+pub struct History {
     guarantees: Guarantees,
     writes: BTreeMap<Id, Write>,
     /// The first read of each offset and leader epoch.
@@ -187,7 +185,7 @@ pub(super) struct History {
 }
 
 impl History {
-    pub(super) fn new(guarantees: Guarantees) -> Self {
+    pub fn new(guarantees: Guarantees) -> Self {
         Self {
             guarantees,
             writes: BTreeMap::new(),
@@ -206,7 +204,7 @@ impl History {
     }
 
     /// Runs the remaining checks, after the log was read to its end.
-    pub(super) fn finish(&self) -> Result<(), Anomaly> {
+    pub fn finish(&self) -> Result<(), Anomaly> {
         self.check_expired()?;
         self.skips.iter().try_for_each(|skip| self.check_compacted(skip))?;
         self.searches.iter().try_for_each(|search| self.check_search(search))

@@ -107,7 +107,7 @@ impl History {
     }
 
     /// Adds the latest offset in a `ListOffsets` response to a consumer.
-    pub(in super::super) fn latest_offset(
+    pub fn latest_offset(
         &mut self,
         offset: i64,
         epoch: Option<i32>,

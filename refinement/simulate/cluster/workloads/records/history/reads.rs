@@ -8,25 +8,25 @@ use crate::cluster::workloads::records::record::Record;
 
 /// A successful fetch of a consumer.
 #[derive(Debug)]
-pub(in super::super) struct Fetch {
+pub struct Fetch {
     /// The offset in the request.
-    pub(in super::super) offset: i64,
+    pub offset: i64,
     /// The leader epoch in the request.
-    pub(in super::super) epoch: Option<i32>,
+    pub epoch: Option<i32>,
     /// `None` in old versions.
-    pub(in super::super) log_start: Option<i64>,
-    pub(in super::super) last_stable_offset: i64,
-    pub(in super::super) high_watermark: i64,
-    pub(in super::super) batches: Vec<ReadBatch>,
+    pub log_start: Option<i64>,
+    pub last_stable_offset: i64,
+    pub high_watermark: i64,
+    pub batches: Vec<ReadBatch>,
 }
 
 /// A batch that a client has received.
 #[derive(Debug)]
-pub(in super::super) struct ReadBatch {
-    pub(in super::super) epoch: i32,
-    pub(in super::super) next_offset: i64,
+pub struct ReadBatch {
+    pub epoch: i32,
+    pub next_offset: i64,
     /// With their offsets.
-    pub(in super::super) records: Vec<(i64, Record)>,
+    pub records: Vec<(i64, Record)>,
 }
 
 /// Offsets that a reader of a compacted topic has not received.
@@ -52,11 +52,7 @@ impl ReadBatch {
 
 impl History {
     /// Adds a Fetch response.
-    pub(in super::super) fn fetched(
-        &mut self,
-        fetch: &Fetch,
-        at: &Exchange,
-    ) -> Result<(), Anomaly> {
+    pub fn fetched(&mut self, fetch: &Fetch, at: &Exchange) -> Result<(), Anomaly> {
         let Fetch { offset, last_stable_offset, high_watermark, .. } = *fetch;
         let log_start = fetch.log_start.unwrap_or_default();
         let end = fetch.batches.last().map(|batch| batch.next_offset);
@@ -96,7 +92,7 @@ impl History {
     }
 
     /// Adds a batch that a consumer at `position` has returned to its application.
-    pub(in super::super) fn polled(
+    pub fn polled(
         &mut self,
         consumer: &str,
         position: i64,

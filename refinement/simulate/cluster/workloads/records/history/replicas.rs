@@ -13,12 +13,12 @@ use crate::cluster::workloads::topics::ReplicaLog;
 
 /// The state of a replica.
 #[derive(Debug)]
-pub(in super::super) struct Replica {
-    pub(in super::super) node: i32,
-    pub(in super::super) log: ReplicaLog,
+pub struct Replica {
+    pub node: i32,
+    pub log: ReplicaLog,
     /// The headers in its files. Unlike `log`, they include those of empty batches.
-    pub(in super::super) stored: Vec<BatchHeader>,
-    pub(in super::super) producers: Vec<ProducerState>,
+    pub stored: Vec<BatchHeader>,
+    pub producers: Vec<ProducerState>,
 }
 
 impl Replica {
@@ -29,7 +29,7 @@ impl Replica {
 }
 
 /// Checks the replicas of a partition.
-pub(in super::super) fn check(replicas: &[Replica], history: &History) -> Result<(), Anomaly> {
+pub fn check(replicas: &[Replica], history: &History) -> Result<(), Anomaly> {
     let cleanup = history.guarantees.cleanup;
     for (index, replica) in replicas.iter().enumerate() {
         replicas[..index].iter().try_for_each(|other| compare(other, replica, cleanup))?;

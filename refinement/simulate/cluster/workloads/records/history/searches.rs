@@ -10,7 +10,7 @@ pub(in super::super) const MAX_TIMESTAMP: i64 = -3;
 
 /// A successful search.
 #[derive(Clone, Copy, Debug)]
-pub(in super::super) enum Search {
+pub enum Search {
     /// `ListOffsets` with a timestamp. It has found an offset and its timestamp.
     Time { wanted: i64, found: Option<(i64, i64)> },
     /// `OffsetForLeaderEpoch` with an epoch up to the current one. It has found an epoch and its
@@ -30,7 +30,7 @@ pub(super) struct PendingSearch {
 
 impl History {
     /// Adds a search. `epoch` is the current leader epoch in its request.
-    pub(in super::super) fn searched(
+    pub fn searched(
         &mut self,
         search: Search,
         epoch: Option<i32>,

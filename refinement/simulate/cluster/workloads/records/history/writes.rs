@@ -8,7 +8,7 @@ use crate::cluster::workloads::records::record::{Id, Record};
 
 /// The response to a Produce request, unless it leaves the result unknown.
 #[derive(Clone, Copy, Debug)]
-pub(in super::super) enum Outcome {
+pub enum Outcome {
     /// The offset of the first record, with `acks=all`.
     Committed(i64),
     /// The same with `acks=1`.
@@ -18,7 +18,7 @@ pub(in super::super) enum Outcome {
 
 /// A record that was sent.
 #[derive(Debug)]
-pub(super) struct Write {
+pub struct Write {
     pub(super) record: Record,
     is_idempotent: bool,
     /// The end of the committed records when it was first sent.
@@ -45,7 +45,7 @@ impl Write {
 
 impl History {
     /// Adds the records of a Produce request.
-    pub(in super::super) fn sent(&mut self, records: Vec<Record>, is_idempotent: bool) {
+    pub fn sent(&mut self, records: Vec<Record>, is_idempotent: bool) {
         let earliest_offset = self.committed.last_key_value().map_or(0, |(offset, _)| offset + 1);
         for record in records {
             let write = self.writes.entry(record.id).or_insert_with(|| Write {
@@ -66,12 +66,7 @@ impl History {
     }
 
     /// Adds the result of a request that was [sent](Self::sent) with these records.
-    pub(in super::super) fn written(
-        &mut self,
-        ids: &[Id],
-        outcome: Outcome,
-        at: &Exchange,
-    ) -> Result<(), Anomaly> {
+    pub fn written(&mut self, ids: &[Id], outcome: Outcome, at: &Exchange) -> Result<(), Anomaly> {
         for (index, id) in (0..).zip(ids) {
             let write = self.writes.get_mut(id).expect("a response follows its request");
             write.unknown -= 1;

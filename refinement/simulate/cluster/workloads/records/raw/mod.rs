@@ -3,7 +3,7 @@
 //! They use the same leader until it refuses, so they also reach leaders that were deposed. The
 //! [observer](super::observer) checks the responses.
 
-pub(super) mod pipeliner;
+pub mod pipeliner;
 pub(super) mod queries;
 pub(super) mod reader;
 pub(super) mod writer;

@@ -8,14 +8,14 @@ use crate::cluster::workloads::transactions::{ABORT_KEY, MAX_BATCH_BYTES, Record
 
 /// A record or a marker. `producer` is the id of a transactional producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Entry {
+pub enum Entry {
     Record { id: RecordId, producer: Option<i64> },
     Marker { producer: i64, commits: bool },
 }
 
 /// Entries by offset.
 #[derive(Debug, Default)]
-pub(crate) struct Log(pub(crate) BTreeMap<i64, Entry>);
+pub struct Log(pub BTreeMap<i64, Entry>);
 
 impl Log {
     /// Omits damaged batches, and records that the producer cannot have written.

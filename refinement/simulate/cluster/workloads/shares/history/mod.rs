@@ -6,10 +6,8 @@
 //! the [`unanswered`] fetches that could have acquired it: those of its partition that had not
 //! ended before it was written, or before that delivery.
 
-mod log;
+pub mod log;
 mod messages;
-#[cfg(test)]
-mod tests;
 mod unanswered;
 
 use std::collections::BTreeMap;
@@ -29,7 +27,7 @@ const MAY_BE_EXHAUSTED: &str = "the record may have reached the delivery limit";
 
 /// A request to a leader.
 #[derive(Clone, Copy, Debug)]
-struct Call {
+pub struct Call {
     node: i32,
     /// The number of the node's process.
     process: usize,
@@ -59,7 +57,7 @@ struct Record {
     settled: Option<(i32, u64)>,
 }
 
-pub(super) struct History {
+pub struct History {
     settings: GroupSettings,
     /// Whether committed records and states may be lost. Responses are then checked one by one.
     may_lose_records: bool,
@@ -76,7 +74,7 @@ pub(super) struct History {
 }
 
 impl History {
-    pub(super) fn new(settings: GroupSettings, may_lose_records: bool, lock: Duration) -> Self {
+    pub fn new(settings: GroupSettings, may_lose_records: bool, lock: Duration) -> Self {
         Self {
             settings,
             may_lose_records,
@@ -90,13 +88,13 @@ impl History {
     }
 
     /// Returns the number of a batch that is about to be written.
-    pub(super) fn add_batch(&mut self) -> usize {
+    pub fn add_batch(&mut self) -> usize {
         self.batches.push(Batch { position: self.position, may_commit: false });
         self.batches.len() - 1
     }
 
     /// Notes that a batch has no transaction, or that its commit is about to be requested.
-    pub(super) fn allow_commit(&mut self, batch: usize) {
+    pub fn allow_commit(&mut self, batch: usize) {
         self.batches[batch].may_commit = true;
     }
 
@@ -108,18 +106,18 @@ impl History {
     }
 
     /// Notes the current process of each node. A request never reaches a later process.
-    fn note_processes(&mut self, current: impl Fn(i32) -> usize) {
+    pub fn note_processes(&mut self, current: impl Fn(i32) -> usize) {
         self.unanswered.end(self.position + 1, |call| call.process < current(call.node));
     }
 
     /// Adds a request to a process of a node.
-    fn call(&mut self, node: i32, process: usize, connection: u64, sent: Duration) -> Call {
+    pub fn call(&mut self, node: i32, process: usize, connection: u64, sent: Duration) -> Call {
         self.position += 1;
         Call { node, process, position: self.position, connection, sent }
     }
 
     /// Adds a fetch that names these partitions, and acquires at most `max_records` of each.
-    fn fetch_sent(
+    pub fn fetch_sent(
         &mut self,
         call: Call,
         max_records: u64,
@@ -133,7 +131,7 @@ impl History {
     }
 
     /// Notes the response to a fetch. It `is_complete` if it shows all acquired records.
-    fn fetch_answered(&mut self, call: Call, is_complete: bool) {
+    pub fn fetch_answered(&mut self, call: Call, is_complete: bool) {
         if is_complete {
             self.unanswered.remove(call);
         } else {
@@ -142,13 +140,13 @@ impl History {
     }
 
     /// Notes that the node has responded to a fetch that it is not the leader.
-    fn is_not_leader(&mut self, call: Call, partition: i32) {
+    pub fn is_not_leader(&mut self, call: Call, partition: i32) {
         let until = self.unloaded_until.entry((call.node, call.process, partition)).or_default();
         *until = call.position.max(*until);
     }
 
     /// Adds an acquired range. `log` has the batches of the response.
-    fn delivered(
+    pub fn delivered(
         &mut self,
         call: Call,
         partition: i32,
@@ -195,12 +193,12 @@ impl History {
     }
 
     /// Adds an acceptance or a rejection that is sent.
-    fn settlement_sent(&mut self, partition: i32, offset: i64) {
+    pub fn settlement_sent(&mut self, partition: i32, offset: i64) {
         self.records.entry((partition, offset)).or_default().may_be_settled = true;
     }
 
     /// Adds the success of an acceptance or a rejection.
-    fn settled(&mut self, call: Call, partition: i32, offset: i64, now: Duration) {
+    pub fn settled(&mut self, call: Call, partition: i32, offset: i64, now: Duration) {
         let record = self.records.get(&(partition, offset));
         let is_locked = record.and_then(|it| it.deliveries.last()).is_some_and(|(fetch, _)| {
             fetch.connection == call.connection && now + CLOCK_ERROR < fetch.sent + self.lock
@@ -254,7 +252,7 @@ impl History {
     }
 
     /// Checks the part of a partition's log in which the group has no lag.
-    pub(super) fn check_log(&self, partition: i32, log: &Log) -> Result<(), Anomaly> {
+    pub fn check_log(&self, partition: i32, log: &Log) -> Result<(), Anomaly> {
         let mut has_started = !self.settings.starts_at_end;
         // A record that is given up unseen needs at least one of these.
         let mut unseen: u64 = self.unanswered_in(partition, 0).map(|it| it.max_records).sum();

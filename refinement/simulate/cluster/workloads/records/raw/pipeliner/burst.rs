@@ -33,7 +33,7 @@ pub(super) struct Burst {
     pub(super) frames: BytesMut,
 }
 
-pub(super) enum Request {
+pub enum Request {
     Produce {
         acks: i16,
         content: Content,
@@ -45,7 +45,7 @@ pub(super) enum Request {
 
 /// What the batches of a request are.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Content {
+pub enum Content {
     /// New batches of a producer without idempotence.
     Plain,
     /// The next batches of the burst's idempotent producer.
@@ -58,7 +58,7 @@ pub(super) enum Content {
 
 /// A batch with one record.
 #[derive(Clone)]
-pub(super) struct Batch {
+pub struct Batch {
     pub(super) partition: i32,
     pub(super) id: Id,
     bytes: Bytes,

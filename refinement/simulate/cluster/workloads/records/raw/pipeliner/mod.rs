@@ -1,7 +1,7 @@
 //! A producer that sends bursts of requests on one connection, without waiting for responses.
 
-mod burst;
-mod order;
+pub mod burst;
+pub mod order;
 
 use std::io;
 use std::rc::Rc;

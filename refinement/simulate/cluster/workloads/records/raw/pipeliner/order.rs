@@ -33,7 +33,7 @@ pub(super) fn check(burst: &Burst, responses: &[Bytes], at: &Exchange) -> Result
 
 /// Checks the offsets of a partition between the first and the last latest offset. These were
 /// requested in the same leader epoch, so the log was not truncated between them.
-fn check_offsets(
+pub fn check_offsets(
     partition: i32,
     offsets: &[(&Request, Option<i64>)],
     at: &Exchange,
@@ -82,31 +82,4 @@ fn decode<R: kraftig_wire::Request>(frame: &Bytes, version: i16) -> R::Response 
     let header_version = header_version_response(R::KEY, version).expect("a known API");
     ResponseHeader::decode(&mut reader, header_version).expect("a broker's header is valid");
     R::Response::decode(&mut reader, version).expect("a broker's response is valid")
-}
-
-#[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use super::*;
-
-    #[test]
-    fn offsets_must_follow_the_requests_within_a_leader_epoch() {
-        let time = Duration::ZERO;
-        let at =
-            Exchange { client: "client".into(), node: 1, requested_at: time, responded_at: time };
-        let produce = |acks, content| Request::Produce { acks, content, batches: Vec::new() };
-        let (all, one) = (produce(-1, Content::Plain), produce(1, Content::Plain));
-        let (duplicate, read) = (produce(-1, Content::Duplicate), Request::ListOffsets);
-        let broken = |offsets: [Option<i64>; 5]| {
-            let offsets: Vec<_> =
-                [&read, &all, &one, &duplicate, &read].into_iter().zip(offsets).collect();
-            check_offsets(0, &offsets, &at).err().map(|anomaly| anomaly.rule)
-        };
-        assert_eq!(broken([3, 3, 4, 3, 4].map(Some)), None);
-        assert_eq!(broken([3, 4, 3, 4, 5].map(Some)).as_deref(), Some("AppendsAreInOrder"));
-        assert_eq!(broken([4, 3, 4, 3, 5].map(Some)).as_deref(), Some("AppendsAreInOrder"));
-        assert_eq!(broken([3, 3, 4, 3, 3].map(Some)).as_deref(), Some("ReadFollowsWrites"));
-        assert_eq!(broken([Some(3), Some(4), Some(3), None, None]), None, "the leader may change");
-    }
 }

@@ -1,0 +1,45 @@
+//! Tests of `capacity`.
+
+use kraftig_checker::capacity::{Capacity, expected_states, rounded, sizes, subject};
+use kraftig_checker::catalog;
+use kraftig_checker::report::grouped;
+
+/// The levels of `check quorum`, which has 491,002 states.
+const LEVELS: [u64; 20] = [
+    1, 1, 2, 3, 8, 35, 116, 319, 735, 1510, 2813, 4891, 8186, 12_964, 19_879, 29_850, 43_154,
+    57_659, 68_745, 70_085,
+];
+
+#[test]
+fn an_estimate_is_not_much_too_high() {
+    assert_eq!(expected_states(&LEVELS[..11]), None);
+    for count in 12..=LEVELS.len() {
+        let expected = expected_states(&LEVELS[..count]).unwrap();
+        assert!((100_000..620_000).contains(&expected), "{expected} after {count} levels");
+    }
+    assert_eq!(expected_states(&[1, 100, 10_000]), None);
+}
+
+#[test]
+fn advice_names_similar_bounds_that_fit() {
+    let subject = subject("quorum", false, "--nodes 3 --epochs 3 --values 3").unwrap();
+    let advice = |memory| Capacity { subject: &subject, is_live: false, memory }.advice(0, 0);
+    let first = "these bounds fit: `--nodes 3 --epochs 3 --values 1` (7,377,195 states), ";
+    assert!(advice(1 << 30).starts_with(first), "{}", advice(1 << 30));
+    assert_eq!(advice(1 << 10), "lower the bounds, or allow more memory");
+    assert_eq!([0, 99, 1_299_999].map(rounded), ["0", "99", "1,200,000"]);
+}
+
+#[test]
+fn each_size_is_a_documented_search() {
+    let mut pages = super::documentation::protocol_pages();
+    pages.push(super::documentation::page("checking/models.md"));
+    let documented: String =
+        pages.iter().map(|path| std::fs::read_to_string(path).unwrap()).collect();
+    for (model, is_live) in catalog::ALL.iter().flat_map(|it| [(it, false), (it, true)]) {
+        for (flags, states) in sizes::of(model.name, is_live) {
+            assert_eq!(subject(model.name, is_live, flags).err(), None, "{flags}");
+            assert!(documented.contains(&grouped(*states)), "{} {flags}", model.name);
+        }
+    }
+}

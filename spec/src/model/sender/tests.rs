@@ -1,9 +1,0 @@
-use super::*;
-use crate::model::kit::checked::count;
-
-#[test]
-fn counts() {
-    let bounds = Bounds { records: 3, faults: 2, retries: 1, is_transactional: false };
-    assert_eq!(count::<Senders>(bounds), 4125);
-    assert_eq!(count::<Senders>(Bounds { is_transactional: true, ..bounds }), 3655);
-}

@@ -1,8 +1,0 @@
-use super::*;
-use crate::model::kit::checked::count;
-
-#[test]
-fn counts() {
-    assert_eq!(count::<ShareGroups>(Bounds::new(1, 4, 0, Switches::NONE)), 688);
-    assert_eq!(count::<ShareGroups>(Bounds::new(1, 2, 1, Switches::NONE)), 650);
-}
