@@ -14,28 +14,57 @@ select_inputs() {
     tools=(rustc cargo cargo-clippy rustfmt cc java go node shellcheck)
     case "$* " in
         'format ' | 'scripts ' | 'system_tests tests/manual ') programs=() ;;
+        'cargo test -p kraftig-refinement '*) programs=("$KRAFTIG_SIMULATE") ;;
         'cargo clippy '* | 'cargo test '*)
             programs=()
             paths+=(':!*.py')
             exclude_unread_pages '*.rs'
             ;;
-        'system_tests '*' -m not slow '*) # only slow tests run cargo; others patch spec/ and checker/, and compile benches/
+        'system_tests '*' -m not slow '*) # only slow tests build with cargo; others patch spec/ and checker/, and compile benches/
             programs=("$KRAFTIG" "$KRAFTIG_CHECK")
             paths+=(':!impl/*.rs' ':!refinement/*.rs')
             exclude_unread_pages '*.py'
             ;;
         'python spec/prove --no-papers ' | 'python spec/prove --planted ') paths=(spec/prove spec/proof) programs=() tools=() ;;
         'python spec/prove --link '*) paths=(spec/prove spec/proof) programs=("$KRAFTIG_CHECK") tools=() ;;
-        'model '* | 'quorum_model '* | 'mutants '* | 'exit_codes ' | "$KRAFTIG_CHECK mutants "*) paths=() programs=("$KRAFTIG_CHECK") tools=() ;;
+        'model '* | 'quorum_model '* | 'mutants '* | 'known_bug '* | 'exit_codes ') paths=() programs=("$KRAFTIG_CHECK") tools=() ;;
         "$KRAFTIG_SIMULATE "*) paths=() programs=("$KRAFTIG_SIMULATE") tools=() ;;
     esac
     paths+=(.ci)
 }
 
-# exclude_unread_pages SOURCES: removes a page outside of docs/ from `paths`, unless a string in one of these source files ends with its name.
+# select_sources PART: sets `paths` to the files from which a part builds and runs its steps. `--due` builds nothing, so programs are no inputs.
+select_sources() {
+    local checker=(Cargo.toml Cargo.lock rust-toolchain.toml .ci spec checker refinement/replay impl/formats impl/http impl/wire)
+    programs=()
+    case $1 in
+        models | liveness) paths=("${checker[@]}") ;;
+        simulation | damage | coverage) paths=("${checker[@]}" impl refinement) ;;
+        *)
+            paths=(.)
+            [ "$1" = gate ] || exclude_unread_pages '*.rs' '*.py'
+            ;;
+    esac
+}
+
+# part_hash PART: like inputs_hash, for a whole part.
+part_hash() {
+    local paths programs
+    select_sources "$1"
+    { printf 'part %s\n' "$1" && describe_variables && describe_files; } | sha256sum | cut -d' ' -f1
+}
+
+# part_change_times PART: like inputs_change_times, for a whole part.
+part_change_times() {
+    local paths programs
+    select_sources "$1"
+    describe_change_times
+}
+
+# exclude_unread_pages SOURCES...: removes a page outside of docs/ from `paths`, unless a string in one of these source files ends with its name.
 exclude_unread_pages() {
     local page names
-    names=$(git grep --untracked -hoE '[[:alnum:]_-]+\.md"' -- "$1")
+    names=$(git grep --untracked -hoE '[[:alnum:]_-]+\.md"' -- "$@")
     for page in *.md papers/*.md; do
         [[ $names == *"${page##*/}\""* ]] || paths+=(":!$page")
     done
@@ -52,8 +81,10 @@ inputs_hash() {
 inputs_change_times() {
     local paths programs tools
     select_inputs "$@"
-    { list_files && printf '%s\0' "${programs[@]}"; } | xargs -0 stat -c '%z %n' -- 2>&1 | sha256sum
+    describe_change_times
 }
+
+describe_change_times() { { list_files && printf '%s\0' "${programs[@]}"; } | xargs -0 stat -c '%z %n' -- 2>&1 | sha256sum; }
 
 list_files() { git ls-files -z --cached --others --exclude-standard -- "${paths[@]}" | LC_ALL=C sort -zu; }
 

@@ -4,6 +4,7 @@
 limit_s=2400 # time limit of a step, to detect hangs
 results=$logs/results # a line for each step: "PASSED FAILED SKIPPED CPU_SECONDS|NAME"
 again=$logs/again
+steps_of_part=$logs/steps-of-part # also those that an earlier part has run
 may_skip=true
 exec 9>"$logs/lock" # two runs would overwrite each other's logs
 flock -n 9 || { echo "waiting for another run that uses $logs" && flock 9; }
@@ -26,31 +27,39 @@ always() {
     "$@"
 }
 
-# has_passed NAME COMMAND...: returns whether this step would be skipped.
-has_passed() {
-    local hash
-    hash=$(inputs_hash "$@") && recall_pass "$hash" >/dev/null
-}
-
-# beside LANE LANE: runs two functions of steps concurrently. The first one should mostly wait; the second one uses the CPU, at a lower priority.
+# beside LANE...: runs functions of steps concurrently. The last one uses the CPU, at a lower priority; the others should mostly wait.
 beside() {
-    "$1" &
-    local first=$!
-    (renice -n 10 "$BASHPID" >/dev/null; "$2")
-    wait "$first"
+    local lane waiting=()
+    for lane in "${@:1:$#-1}"; do
+        "$lane" &
+        waiting+=($!)
+    done
+    (renice -n 10 "$BASHPID" >/dev/null; "${!#}")
+    wait "${waiting[@]}"
 }
 
-wanted() {
-    local word
-    cut -d'|' -f2- "$results" | grep -qxF -- "$1" && return 1
-    [ ${#words[@]} -eq 0 ] && return 0
-    for word in "${words[@]}"; do [[ $1 == *"$word"* ]] && return 0; done
-    return 1
+# run_part NAME: runs the steps of a part. If none of them has failed or was left out, `--due` reports the part as passed.
+run_part() {
+    local hash change_times checks
+    change_times=$(part_change_times "$1")
+    hash=$(part_hash "$1") || hash=''
+    : >"$steps_of_part"
+    "part_$1"
+    [ ${#words[@]} -eq 0 ] && [ -n "$hash" ] || return 0
+    if checks=$(awk -F'|' 'NR == FNR { is_of_part[$0]; next } $2 in is_of_part { split($1, n, " "); checks += n[1] + n[3]; failed += n[2] }
+        END { print checks + 0; exit failed > 0 }' "$steps_of_part" "$results"); then
+        [ "$(part_change_times "$1")" != "$change_times" ] || remember_pass "$hash" "$checks"
+    else
+        forget_pass "$hash"
+    fi
 }
+
+wanted() { has_word "$1" && ! cut -d'|' -f2- "$results" | grep -xF -- "$1" >/dev/null; }
 
 run_step() {
     local tries=$1 name=$2 log status ok bad real cpu=0 text hash='' change_times pass is_first_try=true
     shift 2
+    printf '%s\n' "$name" >>"$steps_of_part"
     wanted "$name" || return 0
     log=$logs/${name//[^A-Za-z0-9]/-}.log
     if "$may_skip"; then

@@ -1,9 +1,13 @@
 # shellcheck shell=bash
 # The steps of the gate, and of the parts of `--all`. A new check is a line: `step NAME COMMAND...`. A new test in a folder of tests/ needs none: it
-# runs in the gate, or with the marker `slow` in a part. A step that has passed with the same inputs is skipped, unless its line begins with `always`.
+# runs in the gate, or with the marker `long` or `slow` in a part. tests/operations/test_budget.py limits the gate.
+#
+# A step that has passed with the same inputs is skipped, unless its line begins with `always`.
 
 # shellcheck disable=SC2034 # .ci/run goes through them
-parts=(gate code models simulation clients faults directories kafka tiering load) # each is a function part_NAME
+parts=( # each is a function part_NAME
+    gate optimized code compatibility operations proofs models liveness simulation damage coverage clients faults directories kafka tiering load
+)
 
 # system_steps MARKERS FOLDER...: for each folder of tests/, a step without Apache Kafka, and one with it.
 system_steps() {
@@ -23,66 +27,139 @@ with_earlier_kafka() {
     step_with_kafka "tests/$1, with Kafka $KAFKA_VERSION" system_tests "tests/$1" -m kafka
 }
 
-# ---------- the gate
-rust_tests=(cargo test --workspace --no-fail-fast)
+# with_clippy COMMAND...: the builds of tests in its steps also lint. Cargo keeps what it has compiled this way apart from other builds.
+with_clippy() {
+    local -x RUSTC_WORKSPACE_WRAPPER=clippy-driver
+    "$@"
+}
 
+# ---------- the gate: it builds only the tests, and runs the programs of that build
 part_gate() {
+    local -x KRAFTIG=$target/debug/kraftig KRAFTIG_CHECK=$target/debug/kraftig-check KRAFTIG_SIMULATE=$target/debug/kraftig-simulate
     always step 'system packages' packages
-    beside downloads gate_binaries
-    beside gate_system gate_code
-    beside gate_tests gate_models
-}
-
-gate_binaries() { # the gate measures nothing, so it takes programs that are slower and compile faster; only the searches need all their speed
-    local -x CARGO_PROFILE_RELEASE_OPT_LEVEL=s CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16
     always step 'toolchain' toolchain
-    always step 'build' cargo build --release -p kraftig -p kraftig-checker -p kraftig-refinement \
-        --config=profile.release.package.kraftig-{record-tools,security-instrumented}.opt-level=0 \
-        --config=profile.release.package.kraftig-{spec-instrumented,checker}.{opt-level=2,codegen-units=1}
+    with_clippy beside gate_sources gate_build
+    with_clippy beside gate_tests gate_operations gate_faults gate_clients gate_searches
 }
 
-gate_system() { # these tests mostly wait
-    system_steps 'not slow' operations clients faults quorum security tiering kafka
-}
-
-gate_code() {
+gate_sources() {
+    downloads
     step 'format' format
     step 'lints of the scripts' scripts
     step 'links and paths in the manual' system_tests tests/manual
-    step 'clippy' cargo clippy -q --workspace --all-targets -- -D warnings
-    step 'clippy, power losses' cargo clippy -q --workspace --test power_loss -- -D warnings
-    step 'nothing else in the server' nothing_else_in_server
-    has_passed 'cargo test' "${rust_tests[@]}" || always step 'compile the tests' cargo test --workspace --no-run
-}
-
-gate_tests() { # many tests wait, or use one core
-    step 'cargo test' "${rust_tests[@]}"
-    step 'power losses' cargo test --workspace --no-fail-fast --test power_loss
-    step 'known bugs of drivers' cargo test -p kraftig-refinement --test cluster -- --ignored each_known_bug
-    system_steps 'not slow' checker
-}
-
-gate_models() {
-    step 'checker exit codes' exit_codes
     step 'proofs for any size' python spec/prove --no-papers
     step 'the papers follow the proofs' python spec/prove --papers
+}
+
+gate_build() { # a lint does not keep the tests from running
+    always step 'build the tests' cargo test --workspace --no-run
+    always step 'build the power losses' cargo test --workspace --no-run --test power_loss
+    always step 'clippy' no_warnings "$logs/build-the-tests.log" "$logs/build-the-power-losses.log"
+    step 'the server has its own features' server_has_own_features
+}
+
+gate_tests() {
+    step 'cargo test' cargo test --workspace --no-fail-fast
+    step 'a known bug of drivers in each scenario' cargo test --workspace --test cluster -- --ignored one_known_bug
+}
+
+gate_operations() { system_steps 'not slow and not long' operations checker; }
+gate_faults() { system_steps 'not slow and not long' faults tiering; }
+gate_clients() { system_steps 'not slow and not long' clients security quorum kafka; }
+
+# small_search MODEL KNOWN_BUG [FLAG...]
+small_search() {
+    step "small search of $1" model "$1" "${@:3}"
+    step "a known bug of $1" known_bug "$1" "$2"
+}
+
+gate_searches() {
+    step 'checker exit codes' exit_codes
+    small_search quorum grants-twice --epochs 1 --values 1
+    small_search quorum-accidents follows-strangers --accident blank --values 0
+    small_search group late-members-stay --protocol eager --partitions 1
+    small_search partition compares-first-reports --epochs 2
+    small_search lifecycle former-registration-is-taken
+    small_search broker stops-before-others-know --brokers 3
+    small_search cluster tells-before-it-acts
+    small_search transaction first-marker-is-enough --producers 1 --late 0
+    small_search client duplicate-across-marker --records 0
+    small_search cleanup ignores-purges
+    small_search repair ignores-lost-end --brokers 2
+    small_search tiering unfinished-copy-counts
+    small_search moves copy-keeps-truncated
+    small_search coordinator releases-uncommitted-responses --epochs 2
+    small_search authorizer deny-all-denies-nothing --acls 1
+    small_search sasl failure-is-forgotten
+    small_search quota large-batch-is-refused
+    small_search sender renumbers-written-batches
+    small_search connection group-passes-acks-zero
+    small_search levels places-on-cordoned
+    small_search share aborted-fill-window --offsets 2 --members 1
+    small_search share-group reset-repeats-epoch
+    small_search streams-group silence-revokes --members 2
     step 'the models follow the proofs' python spec/prove --link
+    step 'a few clusters with damage' "$KRAFTIG_SIMULATE" --cluster --damage --seeds 4 --workloads records
+    step 'a few clusters with tiering' "$KRAFTIG_SIMULATE" --cluster --tiering --seeds 4 --workloads records
+    step 'power losses' cargo test --workspace --no-fail-fast --test power_loss
+}
+
+# ---------- steps that several parts need
+downloads() {
+    always step 'python packages' python_packages
+    always step 'MinIO' python -m tests.harness.minio
+    always step_with_kafka 'Apache Kafka' tests/kafka/apache/kafka install
+}
+
+checker() {
+    always step 'toolchain' toolchain
+    always step 'build the checker' cargo build --release -p kraftig-checker
+}
+
+binaries() { # as in README
+    always step 'build the node' cargo build --release
+    checker
+    always step 'build the simulator' cargo build --release -p kraftig-refinement
+}
+
+needs() {
+    always step 'system packages' packages
+    beside downloads binaries
+}
+
+# ---------- the parts: at most an hour each
+part_optimized() { # what is too long for the gate, and its system tests again with the programs that users build
+    needs
+    beside optimized_operations optimized_clients optimized_long_tests optimized_searches
+}
+
+optimized_operations() { system_steps 'not slow' operations faults; }
+optimized_clients() { system_steps 'not slow' clients security quorum kafka tiering checker; }
+
+optimized_long_tests() {
+    with_clippy step 'long tests' cargo test -p kraftig-refinement -p kraftig-engine --no-fail-fast -- --ignored --skip one_known_bug
+    with_clippy step 'private parts of the models' cargo test -p kraftig-spec-instrumented --lib
+    step 'clippy, other targets' cargo clippy -q -p kraftig-benches -p kraftig-load -p kraftig-planner -p kraftig-spec-instrumented --all-targets -- -D warnings
+}
+
+optimized_searches() {
+    step 'nothing else in the server' nothing_else_in_server
     step 'model quorum 3 2 1' quorum_model 3 2 1
-    step 'a mutant is found' "$KRAFTIG_CHECK" mutants quorum --mutant grants-twice
+    step 'a mutant is found' known_bug quorum grants-twice
     local accident
     for accident in none blank standalone other-voters damaged lost-vote restored; do
         step "model quorum-accidents, $accident" model quorum-accidents --accident "$accident"
     done
-    step 'a mutant of accidents is found' "$KRAFTIG_CHECK" mutants quorum-accidents --mutant follows-strangers
+    step 'a mutant of accidents is found' known_bug quorum-accidents follows-strangers
     step 'model group' model group --protocol eager
-    step 'a mutant of groups is found' "$KRAFTIG_CHECK" mutants group --mutant late-members-stay
+    step 'a mutant of groups is found' known_bug group late-members-stay
     step 'model partition' model partition
-    step 'a mutant of partitions is found' "$KRAFTIG_CHECK" mutants partition --mutant counts-what-was-sent
+    step 'a mutant of partitions is found' known_bug partition counts-what-was-sent
     step 'model partition, comparisons' model partition --faults lossy --with comparisons
     step 'model partition, comparisons and flushes' model partition --brokers 2 --min-insync 1 --faults any --with comparisons,flushes
-    step 'a mutant of comparisons is found' "$KRAFTIG_CHECK" mutants partition --mutant compares-first-reports
+    step 'a mutant of comparisons is found' known_bug partition compares-first-reports
     step 'model broker' model broker --brokers 3
-    step 'a mutant of brokers is found' "$KRAFTIG_CHECK" mutants broker --mutant stops-before-others-know
+    step 'a mutant of brokers is found' known_bug broker stops-before-others-know
     step 'model lifecycle' model lifecycle
     step 'model lifecycle, self-fencing' model lifecycle --with self-fencing,contradictions
     step 'model lifecycle, as in real runs' model lifecycle --brokers 1 --with offline,delays,other-partitions
@@ -92,7 +169,7 @@ gate_models() {
     step 'model client' model client
     step 'model client, reused sequences' model client --records 0 --transactions 2 --crashes 0 --with reused-sequences
     step 'model client, expired records' model client --records 3 --transactions 0 --with expiry
-    step 'a mutant of clients is found' "$KRAFTIG_CHECK" mutants client --mutant duplicate-across-marker
+    step 'a mutant of clients is found' known_bug client duplicate-across-marker
     step 'model cleanup' model cleanup
     step 'model cleanup, deletions' model cleanup --min-insync 2 --writes 1 --outages 3 --elections 0 --with deletions,crashes
     step 'mutants of cleanup' mutants cleanup
@@ -104,9 +181,9 @@ gate_models() {
     step 'model moves' model moves --writes 2 --stops 3 --failures 2
     step 'mutants of moves' mutants moves
     step 'model cluster' model cluster
-    step 'a mutant of clusters is found' "$KRAFTIG_CHECK" mutants cluster --mutant tells-before-it-acts
+    step 'a mutant of clusters is found' known_bug cluster tells-before-it-acts
     step 'model transaction' model transaction --epochs 3
-    step 'a mutant of transactions is found' "$KRAFTIG_CHECK" mutants transaction --mutant first-marker-is-enough
+    step 'a mutant of transactions is found' known_bug transaction first-marker-is-enough
     step 'model sender' model sender
     step 'mutants of producers' mutants sender
     step 'model connection' model connection
@@ -120,53 +197,53 @@ gate_models() {
     step 'model share, resets' model share --offsets 1 --faults 2 --with resets
     step 'model share, sessions' model share --offsets 1 --faults 1 --with sessions,renewals,dead-letters
     step 'model share, waiting fetches' model share --offsets 1 --members 1 --faults 1 --with waiting,resignations
-    step 'a mutant of share partitions is found' "$KRAFTIG_CHECK" mutants share --mutant aborted-fill-window
+    step 'a mutant of share partitions is found' known_bug share aborted-fill-window
     step 'model share-group' model share-group
     step 'model streams-group, two members' model streams-group --members 2
-    step 'a mutant of streams groups is found' "$KRAFTIG_CHECK" mutants streams-group --mutant silence-revokes
+    step 'a mutant of streams groups is found' known_bug streams-group silence-revokes
     step 'simulation of 100 seeds' "$KRAFTIG_SIMULATE" --seeds 100
     step 'simulation of 100 seeds with accidents' "$KRAFTIG_SIMULATE" --accidents --seeds 100
     step 'the driver follows paths of the model' "$KRAFTIG_SIMULATE" --paths
     step 'simulation of 100 clusters' "$KRAFTIG_SIMULATE" --cluster --seeds 100
 }
 
-# ---------- steps that several parts need
-downloads() {
-    always step 'python packages' python_packages
-    always step 'MinIO' python -m tests.harness.minio
-    always step_with_kafka 'Apache Kafka' tests/kafka/apache/kafka install
-}
-
-binaries() {
-    always step 'toolchain' toolchain
-    always step 'build' cargo build --release --workspace
-}
-
-needs() {
-    always step 'system packages' packages
-    downloads
-    binaries
-}
-
-# ---------- the parts: at most an hour each
 part_code() {
     needs
-    step 'power lost at every change' env POWER_LOSS_TIMES=5 cargo test -p kraftig-log -p kraftig-server --test power_loss
-    always step 'public items stay' public_items
+    POWER_LOSS_TIMES=5 with_clippy step 'power lost at every change' cargo test --workspace --test power_loss
     step 'other systems' other_systems
     step 'other codecs agree' cargo test --manifest-path impl/wire/interop/Cargo.toml --target-dir "$target/interop"
-    always system_steps slow operations # these build commits of the history
     system_steps slow kafka/apache kafka/golden
-    always step 'fuzz' fuzz 10
+    always step 'fuzz' fuzz "${FUZZ_SECONDS:-10}"
 }
 
-part_models() {
+part_compatibility() { # these build commits of the history
+    needs
+    always step 'public items stay' public_items
+    always step 'earlier releases' system_tests tests/operations/test_compatibility.py
+}
+
+part_operations() {
+    needs
+    PYTEST_ADDOPTS=--ignore=tests/operations/test_compatibility.py always system_steps slow operations
+}
+
+part_proofs() {
     needs
     step 'proofs need every rule' python spec/prove --planted
     step 'the models follow the proofs, larger' python spec/prove --link --all
     system_steps slow checker
     step 'the quorum in TLA+' python spec/tla/compare_quorum
     step 'the quorum in TLA+ can differ' comparison_in_tla_can_fail
+    step 'shares of a sample' shares
+    step 'crosscheck of networks' crosscheck
+    step 'crosscheck can fail' crosscheck_can_fail
+    step 'crosscheck of partitions' partition_crosscheck
+    step 'crosscheck of brokers' broker_crosscheck
+    step 'crosscheck of the lifecycle' lifecycle_crosscheck
+}
+
+part_models() {
+    checker
     local bounds
     for bounds in '3 2 2' '3 4 0' '4 1 1' '3 2 1 --snapshots' \
         '3 1 1 --voters 2 --adds 1 --removes 1' '3 2 0 --voters 3 --removes 1' '3 1 1 --voters 3 --wipes 1' '3 1 1 --upgrade' \
@@ -225,6 +302,10 @@ part_models() {
     step 'model streams-group, topics' model streams-group --members 2 --with topics
     step 'model streams-group, a static member' model streams-group --members 2 --with static,delays
     step 'model streams-group, compaction' model streams-group --members 2 --with compaction
+}
+
+part_liveness() { # and the known bugs of all models
+    checker
     step 'mutants' mutants quorum
     step 'mutants of accidents' mutants quorum-accidents
     step 'mutants of groups' mutants group
@@ -240,7 +321,7 @@ part_models() {
     step 'mutants of share groups' mutants share-group
     step 'mutants of streams groups' mutants streams-group
     step 'mutants can survive' mutants_can_survive
-    step 'long searches of the tests' cargo test -p kraftig-spec-instrumented -- --ignored model::
+    with_clippy step 'long searches of the tests' cargo test -p kraftig-spec-instrumented --lib -- --ignored
     step 'liveness of the quorum' quorum_liveness
     step 'liveness can fail' liveness_can_fail
     step 'liveness of groups' group_liveness
@@ -258,13 +339,10 @@ part_models() {
     step 'liveness of streams groups' streams_liveness
     step 'deletions without an epoch break share groups' fails 1 "$KRAFTIG_CHECK" check share-group --with reordered-deletions
     step 'transactions before KIP-890 break' older_transactions_break
-    step 'shares of a sample' shares
-    step 'crosscheck of networks' crosscheck
-    step 'crosscheck can fail' crosscheck_can_fail
-    step 'crosscheck of partitions' partition_crosscheck
-    step 'crosscheck of brokers' broker_crosscheck
-    step 'crosscheck of the lifecycle' lifecycle_crosscheck
-    step 'model reaches the core' checker/coverage
+}
+
+part_simulation() {
+    binaries
     step 'simulation of 1000 seeds' "$KRAFTIG_SIMULATE" --seeds 1000
     step 'simulation of 1000 seeds with accidents' "$KRAFTIG_SIMULATE" --accidents --seeds 1000
     step 'the driver follows 5000 walks of the model' "$KRAFTIG_SIMULATE" --paths --seeds 5000
@@ -273,18 +351,23 @@ part_models() {
     step 'simulation finds blank-voter-votes' fails 1 "$KRAFTIG_SIMULATE" --accidents --seeds 1000 --fault blank-voter-votes
     step 'a seed is one run' replays_to_the_byte
     step 'simulation can fail' simulation_can_fail
-}
-
-part_simulation() {
-    binaries
     step 'simulation of 1000 clusters' "$KRAFTIG_SIMULATE" --cluster --seeds 1000 --keep-going --max-excused 5
     local first=$((SRANDOM + 1000000)) # new at every run
     always step "simulation of 500 clusters from seed $first" "$KRAFTIG_SIMULATE" --cluster --seeds 500 --first-seed "$first" --keep-going
-    step 'simulation of 3000 clusters with damage' "$KRAFTIG_SIMULATE" --cluster --damage --seeds 3000 --keep-going
-    step 'simulation of 1000 clusters with tiering' "$KRAFTIG_SIMULATE" --cluster --tiering --seeds 1000 --keep-going
     step 'simulation beyond the guarantees' "$KRAFTIG_SIMULATE" --cluster --seeds 300 --beyond-guarantees
     step 'simulation finds the known bugs' "$KRAFTIG_SIMULATE" --cluster --known-bugs --seeds 1000
     step 'histories find most known bugs' "$KRAFTIG_SIMULATE" --cluster --known-bugs --no-replay
+}
+
+part_damage() {
+    binaries
+    step 'simulation of 3000 clusters with damage' "$KRAFTIG_SIMULATE" --cluster --damage --seeds 3000 --keep-going
+    step 'simulation of 1000 clusters with tiering' "$KRAFTIG_SIMULATE" --cluster --tiering --seeds 1000 --keep-going
+}
+
+part_coverage() { # each step has a build of its own
+    always step 'toolchain' toolchain
+    step 'model reaches the core' checker/coverage
     step 'simulation reaches the server' refinement/coverage
 }
 

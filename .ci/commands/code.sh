@@ -72,12 +72,18 @@ scripts() { # lints scripts, which are found by name or first line; the rules ar
         --target es2023 --module es2022 impl/tools/src/operate/console/page/*.js
 }
 
-nothing_else_in_server() { # a build of the workspace gives the same server as `-p kraftig`: without models, known bugs and simulated disk
+no_warnings() { # LOG...: of complete builds. Cargo repeats the warnings of a crate that it need not compile again.
+    local log
+    for log in "$@"; do grep -q '^ *Finished ' "$log" || { echo "error: the build in $log is not complete" && return 1; }; done
+    ! sed -n '/^warning/,/^$/p' "$@" | sed 's/^warning/error/' | grep .
+}
+
+server_has_own_features() { # a build of the workspace gives the same server as `-p kraftig`: without models, known bugs and simulated disk
     packages_of() { # prints each package with its features
         cargo tree -q "$@" -e normal --prefix none -f '{p} {f}' | sed 's/ (\*)$//' | sort -u
     }
     # Stateright and turmoil add features to these. They only add items, except for tokio's `test-util`: a clock that could be paused.
-    local extended='^(serde|serde_core|rand_core|num-traits|syn|tracing|tokio) '
+    local extended='^(serde|serde_core|num-traits|syn|tracing|tokio) '
     if comm -23 <(packages_of -p kraftig) <(packages_of --workspace --exclude kraftig-test-features) | grep -vE "$extended"; then
         echo "these packages have other features in a build of the workspace"
         return 1
@@ -86,6 +92,9 @@ nothing_else_in_server() { # a build of the workspace gives the same server as `
         echo "kraftig depends on the checker or the simulator"
         return 1
     fi
+}
+
+nothing_else_in_server() { # by the strings of the binaries
     local name bugs
     absent() { # NAME BINARY: the text is in that binary, but not in the server's
         grep -qaF "$1" "$2" || { echo "$1 is not even in $2: this proves nothing" && return 1; }
@@ -102,7 +111,7 @@ nothing_else_in_server() { # a build of the workspace gives the same server as `
     for name in stores-election-late clean-shutdown-before-flush; do absent "$name" "$(dirname "$KRAFTIG")/kraftig-node"; done # known bugs of drivers
     absent 'the power of the simulated disk is off' "$KRAFTIG_SIMULATE" # the simulated disk
     ls -l "$KRAFTIG"
-    echo "$((${#bugs[@]} + 9)) passed, 0 failed"
+    echo "$((${#bugs[@]} + 7)) passed, 0 failed"
 }
 
 public_items() { # compares the public items of the libraries with those of the earlier releases whose programs must keep working
@@ -110,7 +119,7 @@ public_items() { # compares the public items of the libraries with those of the 
     cargo install -q --locked --debug --root "$tools" --target-dir "$tools/build" cargo-semver-checks
     local -x PATH=$tools/bin:$PATH
     local commit
-    for commit in acff92a9 b5c8e0d; do
+    for commit in bc1ac17a acff92a9 b5c8e0d; do
         cargo semver-checks -p kraftig-spec -p kraftig-wire -p kraftig-log -p kraftig-client -p kraftig-security --all-features --baseline-rev "$commit"
     done
     cargo semver-checks -p kraftig-spec -p kraftig-wire -p kraftig-log --baseline-rev 2934795

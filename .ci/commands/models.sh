@@ -64,6 +64,8 @@ print(f"{v['right']} passed, {v['wrong']} failed")
 PY
 }
 
+known_bug() { "$KRAFTIG_CHECK" mutants "$1" --mutant "$2"; } # MODEL NAME
+
 mutants_can_survive() { # without the property that finds them
     fails 1 "$KRAFTIG_CHECK" mutants quorum --mutant names-vote-as-leader --without ElectionSafety
     found 'survives.*WRONG' <"$output"

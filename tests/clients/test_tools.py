@@ -144,6 +144,7 @@ def clients_mixed(node):
 
 
 @pytest.mark.kafka
+@pytest.mark.long
 def test_tools(node, step):
     for check in (api_versions, topic_create, topic_list, topic_describe, topic_create_again, topic_create_refusals, topic_collision, topic_missing,
                   topic_delete, configs_describe, console_produce, console_consume, log_dirs, kcat_metadata, clients_mixed):

@@ -182,6 +182,7 @@ def tool_ends_hanging_transactions(cluster):
 @pytest.mark.kafka
 @pytest.mark.parametrize(("nodes", "rounds"), [("kkk", 1), pytest.param("kkk", 3, marks=pytest.mark.slow), pytest.param("kka", 1, marks=pytest.mark.slow)])
 @pytest.mark.usefixtures("replayed")
+@pytest.mark.long
 def test_transactions(tmp_path, step, nodes, rounds):
     cluster = Cluster(tmp_path, nodes, broker_session_timeout_ms=3000, broker_heartbeat_interval_ms=300, offsets_topic_replication_factor=3,
                       transaction_state_log_replication_factor=3, transaction_state_log_min_isr=2, transaction_state_log_num_partitions=6)

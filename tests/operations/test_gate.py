@@ -40,7 +40,14 @@ class Clone:
         self.write(f"target/venv/bin/{tool}", f"#!/bin/sh\necho {version}\n").chmod(0o755)
 
     def set_steps(self, *lines):
-        self.write(".ci/steps.sh", "\n".join(["parts=(gate)", "part_gate() {", *lines, "}"]))
+        self.set_parts(gate="\n".join(lines))
+
+    def set_parts(self, **parts):
+        functions = [f"part_{name}() {{\n{steps}\n}}" for name, steps in parts.items()]
+        self.write(".ci/steps.sh", "\n".join([f"parts=({' '.join(parts)})", *functions]))
+
+    def due(self):
+        return re.findall(r"^(\w+) +due$", self.run("--due").stdout, re.M)
 
     def run(self, *arguments, **variables):
         # Without a wrapper, the gate would start and stop the user's sccache.
@@ -127,7 +134,7 @@ def test_fresh_runs_everything_and_its_failure_refutes_a_pass(clone):
 
 
 def test_unused_passes_expire(clone):
-    clone.outcomes()
+    clone.outcomes("one")  # a whole part would store a pass too
     [entry] = clone.cache.glob(".cache/kraftig/ci/*")
     os.utime(entry, (time.time() - 40 * 24 * 3600,) * 2)
     assert clone.outcomes() == ["ok"]
@@ -137,22 +144,21 @@ def test_narrow_inputs_and_lanes(clone):
     clone.write("target/release/kraftig-check", "#!/bin/sh\n").chmod(0o755)
     clone.set_steps(
         "proofs() { step proofs python spec/prove --no-papers; }",
-        'search() { step search "$KRAFTIG_CHECK" mutants quorum; }',
-        "has_passed tests cargo test || always step compile true",
-        "beside proofs search",
-        "step tests cargo test")
+        "search() { step search known_bug quorum grants-twice; }",
+        "tests() { step tests cargo test; }",
+        "beside proofs search tests")
 
     def steps_that_run():
         return set(re.findall(r"^ok .* (\w+)$", clone.run().stdout, re.M))
-    assert steps_that_run() == {"compile", "proofs", "search", "tests"}
+    assert steps_that_run() == {"proofs", "search", "tests"}
     for file, text, expected in [
         ("NOTES.md", "unread", set()),
-        ("source.rs", 'read("../NOTES.md")', {"compile", "tests"}),
-        ("NOTES.md", "read", {"compile", "tests"}),
-        ("docs/page.md", "changed", {"compile", "tests"}),
+        ("source.rs", 'read("../NOTES.md")', {"tests"}),
+        ("NOTES.md", "read", {"tests"}),
+        ("docs/page.md", "changed", {"tests"}),
         ("spec/proof/new.py", "", {"proofs"}),
         ("target/release/kraftig-check", "#!/bin/sh\ntrue\n", {"search"}),
-        (".ci/new.sh", "", {"compile", "proofs", "search", "tests"}),
+        (".ci/new.sh", "", {"proofs", "search", "tests"}),
     ]:
         clone.write(file, text)
         assert steps_that_run() == expected, file
@@ -173,9 +179,58 @@ def test_a_page_is_an_input_if_an_untracked_source_reads_it(clone):
 
 
 def test_skipping_a_step_delays_the_expiry_of_its_pass(clone):
-    clone.outcomes()
+    clone.outcomes("one")  # a whole part would store a pass too
     [entry] = clone.cache.glob(".cache/kraftig/ci/*")
     os.utime(entry, (time.time() - 20 * 24 * 3600,) * 2)
     assert clone.outcomes() == ["skipped"]
     os.utime(entry, (entry.stat().st_mtime - 20 * 24 * 3600,) * 2)
     assert clone.outcomes() == ["skipped"]
+
+
+def test_a_part_is_due_until_it_has_passed_with_its_sources(clone):
+    clone.set_parts(gate="step one true", models="always step two true")
+    assert clone.due() == ["gate", "models"]
+    assert not (clone.path / "target/ci").exists()
+    clone.run("--all", "models")
+    assert clone.due() == ["gate"]
+    clone.run()
+    shutil.rmtree(clone.path / "target/release")
+    assert clone.due() == []
+    clone.write("source.rs", "changed")
+    assert clone.due() == ["gate"]
+    clone.write("spec/new.rs", "")
+    assert clone.due() == ["gate", "models"]
+
+
+def test_a_part_stays_due_unless_all_of_its_steps_pass_with_one_version(clone):
+    clone.set_parts(fails="step shared false", shares="step shared false", other="step other true", edits="step edit sh -c 'printf original >source.rs'")
+    clone.run("other")
+    assert clone.due() == ["fails", "shares", "other", "edits"]
+    clone.run("--all")
+    assert clone.due() == ["fails", "shares", "edits"]
+
+
+def test_a_failure_makes_a_part_due_again(clone):
+    clone.set_steps("lane() { always step one test ! -e target/broken; }", "beside lane true")
+    clone.run()
+    clone.write("target/broken", "")
+    assert clone.due() == []
+    clone.run()
+    assert clone.due() == ["gate"]
+
+
+def test_list_runs_nothing(clone):
+    clone.set_parts(gate="lane() { always step one touch ran; }; beside lane true", other='step_with_kafka two "$KRAFTIG" --help')
+    assert clone.run("--list").stdout == "one\ttouch ran\n"
+    assert clone.run("--list", "two").stdout == "two\ttarget/release/kraftig --help\n"
+    assert not (clone.path / "ran").exists()
+
+
+@pytest.mark.parametrize(("output", "outcome"), [
+    ("    Finished `test` profile", "ok"),
+    ("warning: needless return\n --> source.rs\n\n    Finished `test` profile", "FAILED"),
+    ("   Compiling kraftig", "FAILED")])
+def test_lints_are_read_from_the_log_of_the_build(clone, output, outcome):
+    clone.write("target/build.log", output + "\n")
+    clone.set_steps("step lints no_warnings target/build.log")
+    assert clone.outcomes() == [outcome]

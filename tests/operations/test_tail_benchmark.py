@@ -26,6 +26,7 @@ def running(tmp_path):
     return nodes.Nodes(Side("kraftig", KRAFTIG), tmp_path, nodes.Sizes(rate=2000, seconds=1, partitions=2, scale=0.01), {})
 
 
+@pytest.mark.long
 def test_cases_complete(tmp_path):
     run = benchmark("--directory", tmp_path, "--json", tmp_path / "figures.json")
     assert run.returncode == 0, run.stderr

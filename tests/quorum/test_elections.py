@@ -40,6 +40,7 @@ def masked(text):
 
 
 @pytest.mark.kafka
+@pytest.mark.long
 def test_describe_prints_the_same_as_kafkas_tool(tmp_path):
     # Once all nodes have registered, no more records are written.
     cluster = Cluster(tmp_path, controllers="kkk", brokers="k", metadata_max_idle_interval_ms=0)

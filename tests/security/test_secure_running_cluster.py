@@ -12,5 +12,6 @@ NAMESPACES = ["--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-
 
 
 @pytest.mark.parametrize("mode", ["once", pytest.param("undo", marks=pytest.mark.slow)])
+@pytest.mark.long
 def test_running_cluster_gets_tls_users_and_acls(tmp_path, mode):
     subprocess.run(["unshare", *NAMESPACES, sys.executable, "-m", "tests.security.follow_security_page", tmp_path, mode], cwd=ROOT, check=True)

@@ -73,6 +73,7 @@ def run_through_faults(base, total_bytes, segment_bytes, local_bytes, readers):
 
 
 @pytest.mark.usefixtures("replayed")
+@pytest.mark.long
 def test_records_survive_kills_and_an_outage_of_the_store(tmp_path):
     # Such a segment is uploaded in two parts.
     run_through_faults(tmp_path, 120 * MIB, 9 * MIB, 1, [Topic.read_with_librdkafka])

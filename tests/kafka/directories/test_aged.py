@@ -194,6 +194,7 @@ def killed_node(aged, base):
     return node
 
 
+@pytest.mark.long
 def test_killed_one_way(briefly_aged, step, server, tmp_path):
     take_over(step, killed_node(briefly_aged, tmp_path), server, briefly_aged.killed.topics, briefly_aged.limits_s)
 

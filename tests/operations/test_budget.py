@@ -1,0 +1,128 @@
+"""Limits the work of the gate and of README's builds, by counts that do not depend on the machine. Nothing is built.
+
+docs/internals/build.md explains the limits. A check that does not fit belongs into a part of `.ci/run --all`.
+"""
+
+import json
+import re
+import tomllib
+from collections import Counter
+from functools import cache
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+
+from tests.harness.programs import KRAFTIG_CHECK, ROOT, run
+
+NODE, CHECKER, SIMULATOR = "build --release", "build --release -p kraftig-checker", "build --release -p kraftig-refinement"
+MAX_CRATES_OF_FIRST_BUILD = 224
+MAX_COMPILATIONS = 3  # of a library: for the node, for its unit tests, and with known bugs
+COMPILED_ONCE = ("checker/src/lib.rs", "refinement/replay/src/lib.rs", "refinement/simulate/lib.rs")
+MAX_SEEDS = 10
+WITHOUT_SEARCH = {"kraft-tla"}  # it validates the engine, whose tests search it
+
+
+class Compilation(NamedTuple):
+    package: str
+    source: Path
+    features: tuple[str, ...]
+    is_test: bool
+    identity: int  # differs if profile, features or any dependency differ
+
+    @property
+    def is_ours(self):
+        return self.package.startswith("kraftig")
+
+
+@cache
+def compilations(arguments):
+    """Returns what a command of cargo compiles in an empty directory."""
+    words = arguments.partition(" -- ")[0].split()
+    # The option is unstable, but rust-toolchain.toml fixes the version of cargo.
+    options = ("--manifest-path", ROOT / "Cargo.toml", "--locked", "-Zunstable-options", "--unit-graph")
+    units = json.loads(run("cargo", *words, *options, env={"RUSTC_BOOTSTRAP": "1"}).stdout)["units"]
+
+    @cache
+    def identity(index):
+        unit = units[index]
+        own = json.dumps([unit[key] for key in ("pkg_id", "target", "profile", "mode", "features")])
+        return hash((own, frozenset(identity(dependency["index"]) for dependency in unit["dependencies"])))
+    return {
+        Compilation(unit["pkg_id"].rpartition("#")[2], Path(unit["target"]["src_path"]).resolve(), tuple(unit["features"]), unit["mode"] == "test",
+                    identity(index))
+        for index, unit in enumerate(units) if unit["mode"] not in ("run-custom-build", "doctest")}
+
+
+@pytest.fixture(scope="module")
+def gate():
+    """The commands of the gate's steps."""
+    return [line.split("\t")[1] for line in run("bash", ROOT / ".ci/run", "--list").stdout.splitlines()]
+
+
+@pytest.fixture(scope="module")
+def compiled_by_gate(gate):
+    return set().union(*(compilations(command.removeprefix("cargo ")) for command in gate if command.startswith("cargo ")))
+
+
+def test_the_gate_has_only_the_build_of_the_tests(gate):
+    commands = [command for command in gate if command.startswith("cargo ")]
+    assert "cargo test --workspace --no-fail-fast" in commands
+    assert [command for command in commands if not command.startswith("cargo test --workspace ") or "--release" in command] == []
+
+
+def test_the_gate_compiles_our_libraries_few_times(compiled_by_gate):
+    counts = Counter(str(each.source.relative_to(ROOT)) for each in compiled_by_gate if each.is_ours)
+    assert {source: count for source, count in counts.items() if count > MAX_COMPILATIONS} == {}
+    assert {source: counts[source] for source in COMPILED_ONCE} == dict.fromkeys(COMPILED_ONCE, 1)
+
+
+def test_the_gate_compiles_the_models_once(compiled_by_gate):
+    assert len([each for each in compiled_by_gate if each.source == ROOT / "spec/src/lib.rs" and "model" in each.features]) == 1
+
+
+def test_the_gate_compiles_other_crates_once(compiled_by_gate):
+    counts = Counter((each.package, each.source.name) for each in compiled_by_gate if not each.is_ours)
+    assert {crate: count for crate, count in counts.items() if count > 1} == {}
+
+
+def test_the_first_build_has_few_crates():
+    assert len({each.package for each in compilations(NODE) if not each.is_ours}) <= MAX_CRATES_OF_FIRST_BUILD
+
+
+def again(arguments, *earlier):
+    """Returns what a build compiles although earlier ones have compiled its source."""
+    done = set().union(*map(compilations, earlier))
+    sources = {(each.package, each.source) for each in done}
+    return {each for each in compilations(arguments) - done if (each.package, each.source) in sources}
+
+
+def test_the_checker_reuses_the_crates_of_the_node():
+    """Otherwise, add the node's features of these crates to checker/features/Cargo.toml."""
+    assert {each.package: each.features for each in again(CHECKER, NODE)} == {}
+
+
+def test_the_simulator_reuses_models_and_replay():
+    ours = {each.package.partition("@")[0] for each in again(SIMULATOR, NODE, CHECKER) if each.is_ours}
+    assert ours == {"kraftig-host", "kraftig-http", "kraftig-tiering"}, "only these depend on tokio, to which the simulation adds features"
+
+
+def test_the_gate_has_one_search_and_one_known_bug_of_each_model(gate):
+    models = set(re.findall(r"^(\S+) ", run(KRAFTIG_CHECK, "list").stdout, re.M)) - WITHOUT_SEARCH
+    of_checker = [command for command in gate if re.match(r"model |quorum_model |mutants |known_bug |\S+/kraftig-check ", command)]
+    assert Counter(tuple(command.split()[:2]) for command in of_checker) == {(kind, model): 1 for kind in ("model", "known_bug") for model in models}
+
+
+def test_the_gate_has_few_seeds(gate):
+    simulations = [command for command in gate if "kraftig-simulate" in command]
+    assert all("--seeds" in command for command in simulations), "the default is 100"
+    assert 0 < sum(int(seeds) for command in simulations for seeds in re.findall(r"--seeds (\d+)", command)) <= MAX_SEEDS
+
+
+def test_a_part_runs_each_long_test():
+    """It builds only the packages that have such tests."""
+    steps = dict(line.split("\t") for line in run("bash", ROOT / ".ci/run", "--list", "--all", "optimized").stdout.splitlines())
+    built = {each.package.partition("@")[0] for each in compilations(steps["long tests"].removeprefix("cargo ")) if each.is_test}
+    for file in run("git", "-C", ROOT, "grep", "-lF", "-e", "--all optimized", "--", "*.rs").stdout.split():
+        manifest = next(folder / "Cargo.toml" for folder in (ROOT / file).parents if (folder / "Cargo.toml").exists())
+        assert tomllib.loads(manifest.read_text())["package"]["name"] in built, f"add the package of {file} to the step 'long tests'"
