@@ -2,7 +2,8 @@
 //! server with them.
 //!
 //! `catalog` has the table of models, and `commands` a module for each command. The commands do
-//! not depend on the types of a model: they use the interface in `erased`.
+//! not depend on the types of a model: they use the interface in `erased`. The searches are in
+//! [`kraftig_engine`]. The tests of clusters use `runs`, which maps real runs to paths of models.
 
 // The hidden modules are public only for the tests, which use the library from outside.
 #[doc(hidden)]
@@ -49,6 +50,7 @@ use commands::Command;
 /// possible behaviours within bounds.
 #[derive(Parser)]
 #[command(version, name = "kraftig-check", after_help = EXAMPLES)]
+#[doc(hidden)]
 pub struct Cli {
     #[command(subcommand)]
     command: Command,

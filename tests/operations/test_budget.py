@@ -77,6 +77,12 @@ def test_the_gate_compiles_our_libraries_few_times(compiled_by_gate):
     assert {source: counts[source] for source in COMPILED_ONCE} == dict.fromkeys(COMPILED_ONCE, 1)
 
 
+def test_libraries_that_are_compiled_once_have_no_unit_tests():
+    """They would never run."""
+    folders = [Path(source).parent for source in COMPILED_ONCE]
+    assert run("git", "-C", ROOT, "grep", "--untracked", "-lE", r"#\[(tokio::)?test\b", "--", *folders, ok=False).stdout == ""
+
+
 def test_the_gate_compiles_the_models_once(compiled_by_gate):
     assert len([each for each in compiled_by_gate if each.source == ROOT / "spec/src/lib.rs" and "model" in each.features]) == 1
 

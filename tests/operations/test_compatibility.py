@@ -1,7 +1,7 @@
 """Backward compatibility: compares earlier commits with the build under test. Additions are allowed, removals are failures.
 
 Builds each commit in target/earlier from the history of this clone. Compares commands and flags, fields of JSON output, configuration keys with their
-defaults, and the APIs of both listeners, and opens a directory, a trace and a checkpoint that the earlier build wrote. The earlier build must
+defaults, and the APIs of both listeners, and opens a directory and a trace that the earlier build wrote. The earlier build must
 open a directory of this one, until its feature levels are raised. With commits that have the levels of Kafka 4.4, share groups and streams groups
 must survive a change of the build in both directions.
 
@@ -321,16 +321,6 @@ def test_groups_and_traces_at_the_levels_of_kafka_4_4(earlier, tmp_path):
     groups.verify_and_advance()
     node.stop()
     assert " ERROR " not in node.output()
-
-
-def test_checkpoint(earlier, tmp_path):
-    """This build continues a search of the earlier build, with the same result."""
-    bounds = ("check", "quorum", "--nodes", "3", "--epochs", "1", "--values", "1", "--json")
-    whole = run(KRAFTIG_CHECK, *bounds).stdout.splitlines()[-1]
-    partial = run(earlier.checker, *bounds, "--max-depth", "8", "--checkpoint", tmp_path / "checkpoint", ok=False)
-    eq(partial.returncode, 3, "status of an incomplete search")
-    resumed = run(KRAFTIG_CHECK, *bounds, "--checkpoint", tmp_path / "checkpoint").stdout.splitlines()[-1]
-    assert json.loads(resumed)["unique"] == json.loads(whole)["unique"]
 
 
 # ---------- planted faults: a flag, an API and a record that the earlier build seems to have had

@@ -1,4 +1,7 @@
-//! The engine: a breadth-first search, level by level, over encoded states.
+//! The searches of `kraftig-check`. [`liveness`] finds fair cycles, [`swarm()`] takes random walks,
+//! and [`os`] has what differs between systems.
+//!
+//! [`search`] is a breadth-first search, level by level, over encoded states.
 //!
 //! * **Deterministic**: counterexamples have the minimum length, a depth limit is exact, and the
 //!   counts, the depth and the counterexamples do not depend on the number of threads, the memory

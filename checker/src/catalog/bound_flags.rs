@@ -7,12 +7,38 @@ use serde_json::Value;
 use super::Model;
 use crate::report::Subject;
 
+/// A struct expression in which `..base` also works for a type that is `non_exhaustive`.
+macro_rules! construct_bounds {
+    ($type:ident { $($field:ident: $value:expr,)+ ..$base:expr }) => {{
+        let mut constructed = $base;
+        $(constructed.$field = $value;)+
+        constructed
+    }};
+    ($expression:expr) => {
+        $expression
+    };
+}
+
 /// Declares the flags of a model, and implements [`BoundFlags`] for them.
 ///
-/// A field has the name of a field of the bounds. The text after `=>` is its part of the sentence
-/// that describes the bounds: `{}` stands for the value as in a command line, and `{list}` for a
-/// list with a space after each comma. Checkpoints contain the sentence, and are refused if it
-/// changes. Fields of the bounds without a flag follow in parentheses.
+/// ```text
+/// bound_flags! {
+///     struct ShareFlags for Bounds {
+///         /// Number of members.
+///         #[arg(long, value_name = "N", default_value_t = 2)]
+///         members: u8 => "{} members",
+///     }
+///     (..Bounds::default())
+/// }
+/// ```
+///
+/// * A field is named like a field of the bounds, and is converted into it with `Into`. JSON names
+///   it like its flag.
+/// * The text after `=>` is its part of the sentence that describes the bounds. `{}` stands for the
+///   value as in a command line, and `{list}` for a list with a space after each comma.
+/// * `None`, `false` and an empty list occur neither in the sentence nor in the command line.
+/// * If the bounds have fields without a flag, the parentheses complete them: `(..base)`, or
+///   `(field: value)`.
 macro_rules! bound_flags {
     (
         struct $name:ident for $bounds:ident {
@@ -29,7 +55,7 @@ macro_rules! bound_flags {
             type Bounds = $bounds;
 
             fn bounds(&self) -> $bounds {
-                construct!($bounds { $($field: self.$field.clone().into(),)+ $($($others)+)? })
+                construct_bounds!($bounds { $($field: self.$field.clone().into(),)+ $($($others)+)? })
             }
 
             fn fields(bounds: $bounds) -> Vec<$crate::catalog::bound_flags::Field> {
@@ -43,24 +69,14 @@ macro_rules! bound_flags {
     };
 }
 
-/// A struct expression in which `..base` also works for a type that is `non_exhaustive`.
-macro_rules! construct {
-    ($type:ident { $($field:ident: $value:expr,)+ ..$base:expr }) => {{
-        let mut constructed = $base;
-        $(constructed.$field = $value;)+
-        constructed
-    }};
-    ($expression:expr) => {
-        $expression
-    };
-}
-
 /// The flags that `bound_flags!` declares.
 pub(super) trait BoundFlags: Args {
     type Bounds;
 
+    /// Returns the bounds that the flags select.
     fn bounds(&self) -> Self::Bounds;
 
+    /// Returns the fields that have a flag, in the order of the flags.
     fn fields(bounds: Self::Bounds) -> Vec<Field>;
 
     /// Describes a model within these bounds.
@@ -74,6 +90,7 @@ pub(super) trait BoundFlags: Args {
         Self::line_of(self.bounds())
     }
 
+    /// Returns any bounds as such flags.
     fn line_of(bounds: Self::Bounds) -> String {
         line(Self::augment_args, &Self::fields(bounds))
     }

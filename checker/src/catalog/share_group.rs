@@ -26,13 +26,13 @@ const NETWORK: &str = "requests to the share coordinator arrive at any time, twi
 bound_flags! {
     struct ShareGroupFlags for Bounds {
         /// Number of members.
-        #[arg(long, value_name = "N", default_value_t = 1)]
+        #[arg(long, value_name = "N", default_value_t = Bounds::default().members)]
         members: u8 => "{} members",
         /// Number of joins, leaves, requests of administrators, and changes of the topic.
-        #[arg(long, value_name = "N", default_value_t = 4)]
+        #[arg(long, value_name = "N", default_value_t = Bounds::default().changes)]
         changes: u8 => ", {} changes",
         /// Number of faults: lost, late and duplicated messages, early timers, failed coordinators.
-        #[arg(long, value_name = "N", default_value_t = 1)]
+        #[arg(long, value_name = "N", default_value_t = Bounds::default().faults)]
         faults: u8 => ", {} faults",
         /// Additional events and variations; `kraftig-check list` shows all.
         #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]

@@ -27,13 +27,13 @@ const NETWORK: &str =
 bound_flags! {
     struct StreamsGroupFlags for Bounds {
         /// Number of members. The first and the third are in the same process.
-        #[arg(long, value_name = "N", default_value_t = 3)]
+        #[arg(long, value_name = "N", default_value_t = Bounds::default().members)]
         members: u8 => "{} members",
         /// Number of joins, leaves, requests for a shutdown, and changes of topics.
-        #[arg(long, value_name = "N", default_value_t = 3)]
+        #[arg(long, value_name = "N", default_value_t = Bounds::default().changes)]
         changes: u8 => ", {} changes",
         /// Number of faults: lost responses, crashes, early timers, rejoins, failed coordinators.
-        #[arg(long, value_name = "N", default_value_t = 1)]
+        #[arg(long, value_name = "N", default_value_t = Bounds::default().faults)]
         faults: u8 => ", {} faults",
         /// Additional events and variations; `kraftig-check list` shows all.
         #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]

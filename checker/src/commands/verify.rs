@@ -8,7 +8,7 @@ mod cluster;
 pub mod extent;
 pub mod load;
 pub mod plan;
-mod processes;
+pub mod processes;
 mod programs;
 pub mod real_run;
 pub mod report;

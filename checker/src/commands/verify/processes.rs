@@ -11,22 +11,22 @@ const GUARD: &str = r#"read -r line; kill -s KILL -- "-$$""#;
 ///
 /// No destructor runs after SIGKILL. So the leader of the group is a shell that reads from a pipe,
 /// which the system closes with this process. Ctrl-C in a terminal does not reach the group.
-pub(super) struct Group {
+pub struct Group {
     guard: Child,
 }
 
 /// A member of a [`Group`]. Dropping it kills it, and waits for its end.
-pub(super) struct Process(Child);
+pub struct Process(pub Child);
 
 impl Group {
-    pub(super) fn new() -> io::Result<Self> {
+    pub fn new() -> io::Result<Self> {
         let mut command = Command::new("sh");
         command.args(["-c", GUARD]).stdin(Stdio::piped());
         command.stdout(Stdio::null()).stderr(Stdio::null());
         Ok(Self { guard: spawn_in_group(&mut command, 0)? })
     }
 
-    pub(super) fn spawn(&self, command: &mut Command) -> io::Result<Process> {
+    pub fn spawn(&self, command: &mut Command) -> io::Result<Process> {
         spawn_in_group(command.stdin(Stdio::null()), self.guard.id()).map(Process)
     }
 }
@@ -40,12 +40,12 @@ impl Drop for Group {
 
 impl Process {
     /// Returns the exit status, if the process has ended.
-    pub(super) fn status(&mut self) -> io::Result<Option<ExitStatus>> {
+    pub fn status(&mut self) -> io::Result<Option<ExitStatus>> {
         self.0.try_wait()
     }
 
     /// Sends SIGTERM, unless the process has ended: its id may then belong to another one.
-    pub(super) fn terminate(&mut self) -> io::Result<()> {
+    pub fn terminate(&mut self) -> io::Result<()> {
         if self.status()?.is_some() {
             return Ok(());
         }
@@ -72,23 +72,4 @@ fn spawn_in_group(command: &mut Command, group: u32) -> io::Result<Child> {
 #[cfg(not(unix))]
 fn spawn_in_group(_: &mut Command, _: u32) -> io::Result<Child> {
     Err(io::Error::new(io::ErrorKind::Unsupported, "nodes run only on Linux and macOS"))
-}
-
-#[cfg(all(test, unix))]
-mod tests {
-    use std::os::unix::process::ExitStatusExt as _;
-
-    use super::*;
-
-    #[test]
-    fn a_process_ends_at_its_signal_or_with_its_group() {
-        let group = Group::new().unwrap();
-        let sleep = || group.spawn(Command::new("sleep").arg("600")).unwrap();
-        let (mut first, mut second) = (sleep(), sleep());
-        first.terminate().unwrap();
-        assert_eq!(first.0.wait().unwrap().signal(), Some(15));
-        assert_eq!(second.status().unwrap(), None);
-        drop(group);
-        assert_eq!(second.0.wait().unwrap().signal(), Some(9));
-    }
 }

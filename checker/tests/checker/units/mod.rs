@@ -33,6 +33,8 @@ mod verify_extent;
 mod verify_load;
 #[cfg(feature = "replay")]
 mod verify_plan;
+#[cfg(all(unix, feature = "replay"))]
+mod verify_processes;
 #[cfg(feature = "replay")]
 mod verify_real_run;
 #[cfg(feature = "replay")]

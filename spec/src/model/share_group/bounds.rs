@@ -13,7 +13,7 @@ switches! {
 }
 
 /// Bounds of the explored state space.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Bounds {
     /// The number of members.
@@ -24,6 +24,12 @@ pub struct Bounds {
     pub faults: u8,
     /// Further actions and variants.
     pub with: Switches,
+}
+
+impl Default for Bounds {
+    fn default() -> Self {
+        Self { members: 1, changes: 4, faults: 1, with: Switches::NONE }
+    }
 }
 
 impl Bounds {
