@@ -1,10 +1,10 @@
 # shellcheck shell=bash
 # The inputs of a step: everything that determines its result. `.ci/run` sources this file.
 
-# Variables that the tools, the programs or the tests read; and those among them that only locate files of this clone.
+# Variables that the tools, the programs or the tests read; and those among them that only say where files are kept.
 relevant_variables='^((CARGO|RUST|CLIPPY|PROPTEST|KRAFTIG|KAFKA|PYTHON|PYTEST|MYPY|RUFF|SHELLCHECK|_?JAVA|JDK|GO|NODE|UPDATE|SSL|LC|LD).*'
 relevant_variables+='|CC|CXX|CFLAGS|LANG|TZ|NO_COLOR|LOG_DIR|CLUSTER_ID|GROUP_PROTOCOL|JAAS_VECTORS|MUTANT|POWER_LOSS_TIMES|TLA2TOOLS|TMPDIR)$'
-location_variables='^(CARGO_TARGET_DIR|KRAFTIG|KRAFTIG_CHECK|KRAFTIG_SIMULATE)$'
+location_variables='^(CARGO_TARGET_DIR|RUSTC_WRAPPER|KRAFTIG|KRAFTIG_CHECK|KRAFTIG_SIMULATE)$'
 
 # select_inputs COMMAND...: sets `paths` (pathspecs of git), `programs` (of this build) and `tools`. A command that is not listed here depends on
 # all of them.
@@ -64,7 +64,7 @@ part_change_times() {
 # exclude_unread_pages SOURCES...: removes a page outside of docs/ from `paths`, unless a string in one of these source files ends with its name.
 exclude_unread_pages() {
     local page names
-    names=$(git grep --untracked -hoE '[[:alnum:]_-]+\.md"' -- "$@")
+    names=$(git grep --untracked -hF '.md"' -- "$@")
     for page in *.md papers/*.md; do
         [[ $names == *"${page##*/}\""* ]] || paths+=(":!$page")
     done

@@ -3,6 +3,7 @@
 
 step() {
     local command="${*:2}"
+    [[ $command != 'cargo '* ]] || command="${RUSTC_WORKSPACE_WRAPPER:+with_clippy }$command"
     if has_word "$1"; then printf '%s\t%s\n' "$1" "${command//"$target"/target}"; fi
 }
 

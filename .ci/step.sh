@@ -29,28 +29,38 @@ always() {
 
 # beside LANE...: runs functions of steps concurrently. The last one uses the CPU, at a lower priority; the others should mostly wait.
 beside() {
-    local lane waiting=()
+    local lane lanes=()
     for lane in "${@:1:$#-1}"; do
-        "$lane" &
-        waiting+=($!)
+        run_steps "$lane" &
+        lanes+=($!)
     done
-    (renice -n 10 "$BASHPID" >/dev/null; "${!#}")
-    wait "${waiting[@]}"
+    (renice -n 10 "$BASHPID" >/dev/null; run_steps "${!#}")
+    wait "${lanes[@]}"
 }
 
-# run_part NAME: runs the steps of a part. If none of them has failed or was left out, `--due` reports the part as passed.
+# run_steps FUNCTION: a step returns 0 even if it fails. So any other status means that the function has not run all of its steps.
+run_steps() {
+    ("$1") && return 0
+    local words=()
+    always step "$1 runs to its end" false
+}
+
+# run_part NAME: runs the steps of a part. If all of them have passed, `--due` reports the part as passed.
 run_part() {
-    local hash change_times checks
+    local hash change_times checks failed
     change_times=$(part_change_times "$1")
     hash=$(part_hash "$1") || hash=''
     : >"$steps_of_part"
-    "part_$1"
-    [ ${#words[@]} -eq 0 ] && [ -n "$hash" ] || return 0
-    if checks=$(awk -F'|' 'NR == FNR { is_of_part[$0]; next } $2 in is_of_part { split($1, n, " "); checks += n[1] + n[3]; failed += n[2] }
-        END { print checks + 0; exit failed > 0 }' "$steps_of_part" "$results"); then
-        [ "$(part_change_times "$1")" != "$change_times" ] || remember_pass "$hash" "$checks"
-    else
+    run_steps "part_$1"
+    read -r checks failed < <(awk -F'|' 'NR == FNR { is_of_part[$0]; next }
+        $2 in is_of_part { split($1, counts, " "); checks += counts[1] + counts[3]; failed += counts[2] }
+        END { print checks + 0, failed + 0 }' "$steps_of_part" "$results")
+    if [ -z "$hash" ]; then
+        return 0
+    elif [ "$failed" -gt 0 ]; then
         forget_pass "$hash"
+    elif [ "$checks" -gt 0 ] && [ ${#words[@]} -eq 0 ] && [ "$(part_change_times "$1")" = "$change_times" ]; then
+        remember_pass "$hash" "$checks"
     fi
 }
 

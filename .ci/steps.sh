@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The steps of the gate, and of the parts of `--all`. A new check is a line: `step NAME COMMAND...`. A new test in a folder of tests/ needs none: it
-# runs in the gate, or with the marker `long` or `slow` in a part. tests/operations/test_budget.py limits the gate.
+# runs in the gate, or with the marker `long` or `slow` in a part. tests/test_budget.py limits the gate.
 #
 # A step that has passed with the same inputs is skipped, unless its line begins with `always`.
 
@@ -52,13 +52,14 @@ gate_sources() {
 }
 
 gate_build() { # a lint does not keep the tests from running
-    always step 'build the tests' cargo test --workspace --no-run
-    always step 'build the power losses' cargo test --workspace --no-run --test power_loss
-    always step 'clippy' no_warnings "$logs/build-the-tests.log" "$logs/build-the-power-losses.log"
+    always step 'build the tests with clippy' cargo test --workspace --no-run
+    always step 'build the power losses with clippy' cargo test --workspace --no-run --test power_loss
+    always step 'no warning with clippy' no_warnings "$logs"/build-the-{tests,power-losses}-with-clippy.log
     step 'the server has its own features' server_has_own_features
 }
 
 gate_tests() {
+    step 'the budget' system_tests tests/test_budget.py
     step 'cargo test' cargo test --workspace --no-fail-fast
     step 'a known bug of drivers in each scenario' cargo test --workspace --test cluster -- --ignored one_known_bug
 }

@@ -49,11 +49,11 @@ class Clone:
     def due(self):
         return re.findall(r"^(\w+) +due$", self.run("--due").stdout, re.M)
 
-    def run(self, *arguments, **variables):
+    def run(self, *arguments, is_quiet=True, **variables):
         # Without a wrapper, the gate would start and stop the user's sccache.
         environment = {"PATH": os.environ["PATH"], "HOME": str(self.cache), "RUSTC_WRAPPER": "env", **variables}
         result = subprocess.run(["bash", self.path / ".ci/run", *arguments], env=environment, text=True, capture_output=True, timeout=LIMIT_S, check=False)
-        assert result.stderr == ""
+        assert result.stderr == "" or not is_quiet
         return result
 
     def outcomes(self, *arguments, **variables):
@@ -72,7 +72,20 @@ def test_a_pass_is_skipped_and_counted(clone):
     second = clone.run()
     assert re.match(r"skipped +3 passed with the same inputs at \d{4}-\d\d-\d\d .* one\n", second.stdout)
     assert (second.stdout.splitlines()[-1], second.returncode) == ("0 passed, 0 failed, 3 skipped", 0)
-    assert clone.run("no such step").returncode == 1
+
+
+@pytest.mark.parametrize(("arguments", "message"), [(["nothing"], "no step has"), (["one", "--due"], "--due [PART...]"), (["--due", "nothing"], "no part")])
+def test_wrong_arguments_run_nothing(clone, arguments, message):
+    result = clone.run(*arguments, is_quiet=False)
+    assert (result.returncode, message in result.stdout + result.stderr) == (2, True)
+    assert not (clone.path / "target/ci").exists()
+
+
+@pytest.mark.parametrize("steps", ["beside lane true", "beside true lane", "beside absent true", "lane"])
+def test_a_lane_that_ends_early_fails(clone, steps):
+    clone.set_steps('lane() { echo "$undefined"; step two true; }', "step one true", steps)
+    assert clone.outcomes(is_quiet=False) == ["ok", "FAILED"]
+    assert clone.due() == ["gate"]
 
 
 CHANGES = {
@@ -215,8 +228,15 @@ def test_a_failure_makes_a_part_due_again(clone):
     clone.run()
     clone.write("target/broken", "")
     assert clone.due() == []
-    clone.run()
+    clone.run("one")
     assert clone.due() == ["gate"]
+
+
+def test_a_pass_with_other_variables_leaves_a_part_due_but_a_compiler_cache_does_not(clone):
+    clone.run(PYTEST_ADDOPTS="-k one")
+    assert clone.due() == ["gate"]
+    clone.run(RUSTC_WRAPPER="cache")
+    assert clone.due() == []
 
 
 def test_list_runs_nothing(clone):
@@ -232,5 +252,6 @@ def test_list_runs_nothing(clone):
     ("   Compiling kraftig", "FAILED")])
 def test_lints_are_read_from_the_log_of_the_build(clone, output, outcome):
     clone.write("target/build.log", output + "\n")
-    clone.set_steps("step lints no_warnings target/build.log")
+    clone.write("target/first.log", "    Finished `test` profile\n")
+    clone.set_steps("step lints no_warnings target/first.log target/build.log")
     assert clone.outcomes() == [outcome]

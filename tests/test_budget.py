@@ -20,6 +20,13 @@ MAX_CRATES_OF_FIRST_BUILD = 224
 MAX_COMPILATIONS = 3  # of a library: for the node, for its unit tests, and with known bugs
 COMPILED_ONCE = ("checker/src/lib.rs", "refinement/replay/src/lib.rs", "refinement/simulate/lib.rs")
 MAX_SEEDS = 10
+OPTIMIZED_IN_GATE = {"kraftig-spec-instrumented", "kraftig-engine", "kraftig-log", "kraftig-log-instrumented", "crc-fast", "crypto-bigint", "sha2"}
+STEPS_OF_GATE = (
+    r"packages|toolchain|python_packages|python -m tests.harness.minio|tests/kafka/apache/kafka install",
+    r"format|scripts|no_warnings .*|server_has_own_features|exit_codes|python spec/prove --(no-papers|papers|link)",
+    r"with_clippy cargo test --workspace( --no-run| --no-fail-fast| --test \w+)*( -- --ignored one_known_bug)?",
+    r"system_tests tests/(manual|test_budget.py|\w+ -m not slow and not long and .*)",
+    r"(model|known_bug|target/debug/kraftig-simulate) .*")
 WITHOUT_SEARCH = {"kraft-tla"}  # it validates the engine, whose tests search it
 
 
@@ -28,7 +35,12 @@ class Compilation(NamedTuple):
     source: Path
     features: tuple[str, ...]
     is_test: bool
+    is_optimized: bool
     identity: int  # differs if profile, features or any dependency differ
+
+    @property
+    def name(self):
+        return self.package.partition("@")[0]
 
     @property
     def is_ours(self):
@@ -50,25 +62,39 @@ def compilations(arguments):
         return hash((own, frozenset(identity(dependency["index"]) for dependency in unit["dependencies"])))
     return {
         Compilation(unit["pkg_id"].rpartition("#")[2], Path(unit["target"]["src_path"]).resolve(), tuple(unit["features"]), unit["mode"] == "test",
-                    identity(index))
+                    unit["profile"]["opt_level"] != "0", identity(index))
         for index, unit in enumerate(units) if unit["mode"] not in ("run-custom-build", "doctest")}
+
+
+def steps(*arguments):
+    """Returns the command of each step of `.ci/run`, by name."""
+    lines = run("bash", ROOT / ".ci/run", "--list", *arguments, env={"RUSTC_WORKSPACE_WRAPPER": ""}).stdout.splitlines()
+    return dict(line.split("\t") for line in lines)
 
 
 @pytest.fixture(scope="module")
 def gate():
-    """The commands of the gate's steps."""
-    return [line.split("\t")[1] for line in run("bash", ROOT / ".ci/run", "--list").stdout.splitlines()]
+    return list(steps().values())
 
 
 @pytest.fixture(scope="module")
 def compiled_by_gate(gate):
-    return set().union(*(compilations(command.removeprefix("cargo ")) for command in gate if command.startswith("cargo ")))
+    return set().union(*(compilations(command.partition("cargo ")[2]) for command in gate if "cargo " in command))
 
 
-def test_the_gate_has_only_the_build_of_the_tests(gate):
-    commands = [command for command in gate if command.startswith("cargo ")]
-    assert "cargo test --workspace --no-fail-fast" in commands
-    assert [command for command in commands if not command.startswith("cargo test --workspace ") or "--release" in command] == []
+def test_the_gate_has_only_known_kinds_of_steps(gate):
+    """Another command could hide a build or a long search."""
+    assert [command for command in gate if not re.fullmatch("|".join(STEPS_OF_GATE), command)] == []
+
+
+def test_the_gate_lints_each_build_and_runs_the_tests_of_readme(gate):
+    [lints] = [command.split()[1:] for command in gate if command.startswith("no_warnings")]
+    assert lints == [f"target/ci/{name.replace(' ', '-')}.log" for name, command in steps().items() if "--no-run" in command]
+    assert "with_clippy cargo test --workspace --no-fail-fast" in gate
+
+
+def test_the_gate_optimizes_few_crates(compiled_by_gate):
+    assert {each.name for each in compiled_by_gate if each.is_optimized} == OPTIMIZED_IN_GATE
 
 
 def test_the_gate_compiles_our_libraries_few_times(compiled_by_gate):
@@ -109,13 +135,13 @@ def test_the_checker_reuses_the_crates_of_the_node():
 
 
 def test_the_simulator_reuses_models_and_replay():
-    ours = {each.package.partition("@")[0] for each in again(SIMULATOR, NODE, CHECKER) if each.is_ours}
+    ours = {each.name for each in again(SIMULATOR, NODE, CHECKER) if each.is_ours}
     assert ours == {"kraftig-host", "kraftig-http", "kraftig-tiering"}, "only these depend on tokio, to which the simulation adds features"
 
 
 def test_the_gate_has_one_search_and_one_known_bug_of_each_model(gate):
     models = set(re.findall(r"^(\S+) ", run(KRAFTIG_CHECK, "list").stdout, re.M)) - WITHOUT_SEARCH
-    of_checker = [command for command in gate if re.match(r"model |quorum_model |mutants |known_bug |\S+/kraftig-check ", command)]
+    of_checker = [command for command in gate if command.startswith(("model ", "known_bug "))]
     assert Counter(tuple(command.split()[:2]) for command in of_checker) == {(kind, model): 1 for kind in ("model", "known_bug") for model in models}
 
 
@@ -125,10 +151,24 @@ def test_the_gate_has_few_seeds(gate):
     assert 0 < sum(int(seeds) for command in simulations for seeds in re.findall(r"--seeds (\d+)", command)) <= MAX_SEEDS
 
 
-def test_a_part_runs_each_long_test():
+def test_a_part_runs_each_long_rust_test():
     """It builds only the packages that have such tests."""
-    steps = dict(line.split("\t") for line in run("bash", ROOT / ".ci/run", "--list", "--all", "optimized").stdout.splitlines())
-    built = {each.package.partition("@")[0] for each in compilations(steps["long tests"].removeprefix("cargo ")) if each.is_test}
+    built = {each.name for each in compilations(steps("--all", "optimized")["long tests"].partition("cargo ")[2]) if each.is_test}
     for file in run("git", "-C", ROOT, "grep", "-lF", "-e", "--all optimized", "--", "*.rs").stdout.split():
         manifest = next(folder / "Cargo.toml" for folder in (ROOT / file).parents if (folder / "Cargo.toml").exists())
         assert tomllib.loads(manifest.read_text())["package"]["name"] in built, f"add the package of {file} to the step 'long tests'"
+
+
+def test_a_part_runs_each_system_test():
+    selected = [match.groups() for command in steps("--all").values() if (match := re.fullmatch(r"system_tests (\S+) -m (.*) and kafka", command))]
+    for file in (path.relative_to(ROOT) for path in ROOT.glob("tests/*/**/test_*.py") if path.parent.name != "manual"):
+        markers = {markers for folder, markers in selected if file.is_relative_to(folder)}
+        assert markers >= {"not slow and not long", "not slow"}, file
+        assert "slow" in markers or "mark.slow" not in (ROOT / file).read_text(), file
+
+
+@pytest.mark.parametrize(("part", "build"), [("models", CHECKER), ("liveness", CHECKER), ("simulation", SIMULATOR), ("damage", SIMULATOR)])
+def test_due_knows_the_sources_of_the_programs(part, build):
+    folders = run("bash", "-c", f'. {ROOT}/.ci/inputs.sh && select_sources {part} && echo "${{paths[@]}}"').stdout.split()
+    sources = {each.source.relative_to(ROOT) for each in compilations(build) if each.is_ours}
+    assert {source for source in sources if not any(source.is_relative_to(folder) for folder in folders)} == set()
