@@ -130,8 +130,15 @@ needs() {
 
 # ---------- the parts: at most an hour each
 part_optimized() { # what is too long for the gate, and its system tests again with the programs that users build
-    needs
+    always step 'system packages' packages
+    beside downloads binaries optimized_debug_builds
     beside optimized_operations optimized_clients optimized_long_tests optimized_searches
+}
+
+optimized_debug_builds() { # the release builds often use only one core
+    with_clippy step 'private parts of the models' cargo test -p kraftig-spec-instrumented --lib
+    step 'clippy, other targets' cargo clippy -q -p kraftig-benches -p kraftig-load -p kraftig-planner -p kraftig-spec-instrumented --all-targets -- -D warnings
+    with_clippy always step 'build the long tests' cargo test -p kraftig-refinement -p kraftig-engine --no-run
 }
 
 optimized_operations() { system_steps 'not slow' operations faults; }
@@ -139,8 +146,6 @@ optimized_clients() { system_steps 'not slow' clients security quorum kafka tier
 
 optimized_long_tests() {
     with_clippy step 'long tests' cargo test -p kraftig-refinement -p kraftig-engine --no-fail-fast -- --ignored --skip one_known_bug
-    with_clippy step 'private parts of the models' cargo test -p kraftig-spec-instrumented --lib
-    step 'clippy, other targets' cargo clippy -q -p kraftig-benches -p kraftig-load -p kraftig-planner -p kraftig-spec-instrumented --all-targets -- -D warnings
 }
 
 optimized_searches() {
