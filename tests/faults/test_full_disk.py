@@ -23,7 +23,6 @@ from tests.harness.waiting import LIMIT_S, until
 
 NOT_LEADER_OR_FOLLOWER = 6
 MIB = 1 << 20
-UNCHECKED_WRITE_FAILS = "leader-epoch-checkpoint.tmp: No space left on device"
 NEVER_S = 20  # waiting time for an event that must not occur, as a fault was planted
 
 
@@ -157,9 +156,6 @@ def test_all_disks_are_full(cluster):
     creations = start_creations(cluster)
     for node in nodes:
         node.disk.fill(0)
-    until("each node notices its full disk", lambda: all(" is full: " in node.output() or not node.alive() for node in nodes))
-    if any(UNCHECKED_WRITE_FAILS in node.output() for node in nodes):
-        pytest.xfail("known fault: a controller stops if it wins an election before it has noticed that its disk is full to the last byte")
     for node in nodes:
         is_full(node)
     # Longer than any timeout of the quorum. Initially a node may still be about to resign, or to win an election.

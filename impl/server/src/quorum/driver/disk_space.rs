@@ -12,8 +12,8 @@ use super::{Driver, Environment, QuorumError};
 /// Interval between checks while nothing is written. Each write is preceded by a check.
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Free disk space, in bytes, that must remain after a write: twice the size of the largest batch
-/// (`internal.metadata.max.batch.size.in.bytes`, 8 MiB). It is for writes without a check: the
-/// first batch of a leader, which has some hundred bytes, the files of a new segment, and
+/// (`internal.metadata.max.batch.size.in.bytes`, 8 MiB). It is for the bytes that no check counts:
+/// the first batch of a leader, which has some hundred bytes, the files of a new segment, and
 /// `leader-epoch-checkpoint`, which temporarily exists twice (`quorum-state` is overwritten in
 /// place). It is also for other programs that write to the same file system between a check and the
 /// write.

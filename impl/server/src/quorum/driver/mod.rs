@@ -224,6 +224,10 @@ impl<E: Environment> Driver<E> {
             self.peers.back_off_until(from, self.env.now() + history::STRANGER_BACKOFF);
             return Ok(());
         }
+        if matches!(response.answer, Answer::Vote(_)) {
+            // The vote may make this node a leader, which writes at once.
+            self.has_space_for(0)?;
+        }
         let received_bytes = match &response.answer {
             Answer::Fetch(FetchAnswer { records: Some(records), .. }) => records.len(),
             _ => chunk.len(),
@@ -322,6 +326,10 @@ impl<E: Environment> Driver<E> {
     /// Handles expired timers, parked fetches and requests.
     pub fn fire(&mut self) -> Result<(), QuorumError> {
         let now = self.env.now();
+        // A timer may make the only voter a leader, which writes at once.
+        if self.disk_space.deadline() <= now || self.timers.values().any(|at| *at <= now) {
+            self.has_space_for(0)?;
+        }
         while let Some((&timer, &at)) = self.timers.iter().find(|(_, at)| **at <= now) {
             self.timers.remove(&timer);
             self.tracer.timer_expired(timer, at, now);
@@ -337,9 +345,6 @@ impl<E: Environment> Driver<E> {
         }
         self.peers.expire(now);
         self.forget_silent_strangers();
-        if self.disk_space.deadline() <= now {
-            self.has_space_for(0)?;
-        }
         if self.clean_at <= now {
             self.clean_at = now + self.retention.check_interval();
             self.clean()?;

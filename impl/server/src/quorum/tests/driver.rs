@@ -7,7 +7,7 @@ use bytes::Bytes;
 use kraftig_log::disk::simulated::Disk;
 use kraftig_spec::quorum::{
     Answer, BeginQuorumEpoch, Config, Diverging, Error, FetchAnswer, Request, Response, Timeouts,
-    Vote,
+    Vote, VoteAnswer,
 };
 use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset, ReplicaKey};
 use kraftig_wire::batch::{batches, set_base_offset_and_epoch};
@@ -21,18 +21,22 @@ const LEADER: NodeId = NodeId(2);
 
 /// Returns a follower of [`LEADER`], and the correlation id of its first fetch.
 fn follower(directory: &Path) -> (Driver<Recorder>, u32) {
-    let config = Config {
-        local: replica(1),
-        voters: [1, 2, 3].map(NodeId).into(),
-        bootstrap: Vec::new(),
-        outside: Vec::new(),
-        timeouts: Timeouts::default(),
-    };
-    let mut driver = start(directory, config);
+    let mut driver = start(directory, config([1, 2, 3]));
     let begin = BeginQuorumEpoch { epoch: EPOCH, leader: LEADER, voter: replica(1) };
     driver.request(Request::BeginQuorumEpoch(begin), Duration::ZERO, ()).unwrap();
     let correlation = fetch(&mut driver, Offset::ZERO);
     (driver, correlation)
+}
+
+/// Returns the configuration of node 1.
+fn config<const N: usize>(voters: [i32; N]) -> Config {
+    Config {
+        local: replica(1),
+        voters: voters.map(NodeId).into(),
+        bootstrap: Vec::new(),
+        outside: Vec::new(),
+        timeouts: Timeouts::default(),
+    }
 }
 
 fn replica(id: i32) -> ReplicaKey {
@@ -143,7 +147,7 @@ fn elect(driver: &mut Driver<Recorder>) -> Epoch {
     driver.env().now = Duration::from_secs(4);
     driver.fire().unwrap();
     driver.settle().unwrap();
-    let granted = Answer::Vote(kraftig_spec::quorum::VoteAnswer { granted: true });
+    let granted = Answer::Vote(VoteAnswer { granted: true });
     // The pre-vote, then the vote.
     let mut epoch = EPOCH;
     for pre_vote in [true, false] {
@@ -283,7 +287,7 @@ fn follower_with_a_full_disk_writes_only_votes() {
     };
     driver.env().answers.clear();
     driver.request(vote(2), Duration::ZERO, ()).unwrap();
-    let granted = Answer::Vote(kraftig_spec::quorum::VoteAnswer { granted: true });
+    let granted = Answer::Vote(VoteAnswer { granted: true });
     assert_eq!(driver.env().answers[0].answer, granted);
     assert_eq!(driver.env().status.voted, Some(candidate));
     // It never starts a campaign.
@@ -314,14 +318,7 @@ fn follower_with_a_full_disk_writes_only_votes() {
 #[test]
 fn leader_with_a_full_disk_resigns_and_is_elected_again() {
     let disk = Disk::mount(Path::new("/leader-without-room"));
-    let alone = Config {
-        local: replica(1),
-        voters: [NodeId(1)].into(),
-        bootstrap: Vec::new(),
-        outside: Vec::new(),
-        timeouts: Timeouts::default(),
-    };
-    let mut driver = start(disk.path(), alone);
+    let mut driver = start(disk.path(), config([1]));
     driver.settle().unwrap();
     let leads = |driver: &mut Driver<Recorder>| driver.describe().map(|quorum| quorum.epoch);
     let epoch = leads(&mut driver).unwrap();
@@ -346,4 +343,55 @@ fn leader_with_a_full_disk_resigns_and_is_elected_again() {
         }
         assert_eq!(leads(&mut driver).is_some(), expected, "{room}");
     }
+}
+
+/// Grants the vote or pre-vote that the driver requests from node 2.
+fn grant_vote(driver: &mut Driver<Recorder>) {
+    driver.settle().unwrap();
+    let request = driver.env().sent.drain(..).find(|(to, ..)| *to == NodeId(2));
+    let Some((voter, correlation, Request::Vote(_))) = request else { panic!("{request:?}") };
+    let (epoch, answer) = (driver.env().status.epoch, Answer::Vote(VoteAnswer { granted: true }));
+    let response = Response { epoch, leader: None, error: Error::None, answer };
+    driver.answered(voter, correlation, &response, Bytes::new()).unwrap();
+}
+
+#[test]
+fn candidate_does_not_lead_if_its_disk_fills_before_the_last_vote() {
+    for (room, leads) in [(64 << 20, true), (0, false)] {
+        let disk = Disk::mount(Path::new(&format!("/candidate-with-room-{room}")));
+        let (mut driver, _) = follower(disk.path());
+        driver.env().now += Duration::from_secs(60);
+        driver.fire().unwrap();
+        // The delay after the fetch that has timed out.
+        driver.env().now += Duration::from_millis(20);
+        grant_vote(&mut driver);
+        disk.set_room(room);
+        grant_vote(&mut driver);
+        assert_eq!(driver.describe().is_some(), leads, "{room}");
+    }
+}
+
+#[test]
+fn only_voter_does_not_lead_if_its_disk_fills_before_its_election() {
+    let tick = |driver: &mut Driver<Recorder>| {
+        driver.env().now = driver.deadline().unwrap();
+        driver.fire().unwrap();
+        driver.settle().unwrap();
+    };
+    // The disk fills after more and more ticks, until the election comes first.
+    let is_elected_within = |ticks: u32| {
+        let disk = Disk::mount(Path::new(&format!("/only-voter-after-{ticks}-ticks")));
+        let mut driver = start(disk.path(), config([1]));
+        driver.settle().unwrap();
+        // Its timers then expire between two periodic checks.
+        driver.env().now += Duration::from_millis(300);
+        driver.resign().unwrap();
+        (0..ticks).for_each(|_| tick(&mut driver));
+        let is_elected = driver.describe().is_some();
+        disk.set_room(0);
+        (0..10).for_each(|_| tick(&mut driver));
+        assert!(driver.describe().is_none(), "{ticks}");
+        is_elected
+    };
+    assert!((0..10).any(is_elected_within));
 }
