@@ -117,15 +117,24 @@ checker() {
     always step 'build the checker' cargo build --release -p kraftig-checker
 }
 
-binaries() { # as in README
-    always step 'build the node' cargo build --release
-    checker
+simulator() { # and kraftig-node, the node with known bugs
+    always step 'toolchain' toolchain
     always step 'build the simulator' cargo build --release -p kraftig-refinement
 }
 
-needs() {
+node_and_checker() {
+    always step 'build the node' cargo build --release
+    checker
+}
+
+binaries() { # as in README
+    node_and_checker
+    simulator
+}
+
+needs() { # of the system tests
     always step 'system packages' packages
-    beside downloads binaries
+    beside downloads node_and_checker
 }
 
 # ---------- the parts: at most an hour each
@@ -235,6 +244,7 @@ part_operations() {
 
 part_proofs() {
     needs
+    simulator
     step 'proofs need every rule' python spec/prove --planted
     step 'the models follow the proofs, larger' python spec/prove --link --all
     system_steps slow checker
@@ -348,7 +358,8 @@ part_liveness() { # and the known bugs of all models
 }
 
 part_simulation() {
-    binaries
+    checker
+    simulator
     step 'simulation of 1000 seeds' "$KRAFTIG_SIMULATE" --seeds 1000
     step 'simulation of 1000 seeds with accidents' "$KRAFTIG_SIMULATE" --accidents --seeds 1000
     step 'the driver follows 5000 walks of the model' "$KRAFTIG_SIMULATE" --paths --seeds 5000
@@ -366,7 +377,7 @@ part_simulation() {
 }
 
 part_damage() {
-    binaries
+    simulator
     step 'simulation of 3000 clusters with damage' "$KRAFTIG_SIMULATE" --cluster --damage --seeds 3000 --keep-going
     step 'simulation of 1000 clusters with tiering' "$KRAFTIG_SIMULATE" --cluster --tiering --seeds 1000 --keep-going
 }
