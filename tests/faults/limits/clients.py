@@ -1,6 +1,7 @@
 """A client that measures latency, and groups of connections that make load. Each runs in its own process."""
 
 import errno
+import gc
 import itertools
 import multiprocessing
 import select
@@ -25,7 +26,10 @@ def _fork(function, *args):
     """Runs a function in a new process, with the end of a pipe as its last argument. Returns the process and the other end."""
     ours, theirs = FORK.Pipe()
     process = FORK.Process(target=function, args=(*args, theirs), daemon=True)
+    # The child must not collect the garbage of earlier tests: a client of librdkafka crashes if it is destroyed without its threads.
+    gc.freeze()
     process.start()
+    gc.unfreeze()
     theirs.close()
     defer(process.join)
     defer(process.kill)
