@@ -59,7 +59,7 @@ def comparable(text: str) -> list[str]:
 
     found = [record._replace(data=walk(record.data)) for record in records(text) if record.kind != "NO_OP_RECORD"]
     lines: list[str] = []
-    for kind, version, epoch, data in with_one_return(without_clean_restarts(with_early_cordons(found))):
+    for kind, version, epoch, data in with_one_return(without_clean_restarts(with_early_cordons(without_retries(found)))):
         line = f"{kind} v{version} epoch {epoch} {json.dumps(data)}"
         at = len(lines)
         while kind in UNORDERED_RUNS and at and lines[at - 1].startswith(kind) and lines[at - 1] > line:
@@ -82,6 +82,15 @@ def records(text: str) -> Iterator[Record]:
             yield Record(found[1], data["version"], epoch, data)
         elif not line.startswith(("Dumping ", "Log starting offset: ", "Snapshot end offset")):
             raise AssertionError(f"unknown line of kafka-dump-log: {line}")
+
+
+def without_retries(found: Iterable[Record]) -> list[Record]:
+    """Removes exact repetitions of a registration. A node sends it again if the response is late, and the controller writes it again."""
+    out: list[Record] = []
+    for record in found:
+        if not (record.kind.startswith("REGISTER_") and record in out):
+            out.append(record)
+    return out
 
 
 def with_early_cordons(found: Iterable[Record]) -> list[Record]:
