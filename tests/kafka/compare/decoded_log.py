@@ -36,7 +36,7 @@ UNORDERED_RUNS = {"CONFIG_RECORD", "PARTITION_CHANGE_RECORD"}
 OWN_FEATURE = {"name": "kraftig.log.comparison", "minSupportedVersion": 0, "maxSupportedVersion": 1}
 
 
-def comparable(text: str) -> list[str]:
+def comparable(text: str, is_of_kafka: bool) -> list[str]:
     """Returns a line for each record."""
     ids: dict[tuple[str, Any], str] = {}
 
@@ -58,8 +58,10 @@ def comparable(text: str) -> list[str]:
         return value
 
     found = [record._replace(data=walk(record.data)) for record in records(text) if record.kind != "NO_OP_RECORD"]
+    if is_of_kafka:
+        found = without_retries(found)
     lines: list[str] = []
-    for kind, version, epoch, data in with_one_return(without_clean_restarts(with_early_cordons(without_retries(found)))):
+    for kind, version, epoch, data in with_one_return(without_clean_restarts(with_early_cordons(found))):
         line = f"{kind} v{version} epoch {epoch} {json.dumps(data)}"
         at = len(lines)
         while kind in UNORDERED_RUNS and at and lines[at - 1].startswith(kind) and lines[at - 1] > line:
@@ -85,7 +87,7 @@ def records(text: str) -> Iterator[Record]:
 
 
 def without_retries(found: Iterable[Record]) -> list[Record]:
-    """Removes exact repetitions of a registration. A node sends it again if the response is late, and the controller writes it again."""
+    """Removes exact repetitions of a registration. On a busy machine, a node of Kafka sends it twice, and the controller writes it twice."""
     out: list[Record] = []
     for record in found:
         if not (record.kind.startswith("REGISTER_") and record in out):

@@ -77,7 +77,7 @@ def log(side: Side) -> list[str]:
     """Returns the decoded log after a clean stop."""
     side.target.stop()
     decoded = side.run(f"dump-log --cluster-metadata-decoder --files {side.target[1].metadata_log}")[0]
-    found = [side.named(line) for line in comparable(decoded)]
+    found = [side.named(line) for line in comparable(decoded, side.target[1].kind == "kafka")]
     assert len(found) > 40, f"only {len(found)} records"
     return found
 
