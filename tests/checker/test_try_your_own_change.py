@@ -44,7 +44,8 @@ def follow_page(repository, programs):
 
 
 def check_command(repository, command, expected, status):
-    target = Path(os.environ.get("CARGO_TARGET_DIR", repository / "target")).absolute()
+    # Apart from the builds of this clone, whose checker the patched one would replace.
+    target = Path(os.environ.get("CARGO_TARGET_DIR", repository / "target")).absolute() / "own-change"
     environment = {**os.environ, "CARGO_TARGET_DIR": str(target)}
     result = subprocess.run(command.split(), cwd=repository, env=environment, text=True, capture_output=True, check=False)
     assert result.returncode == status, f"{command}\n{result.stdout}{result.stderr}"
