@@ -1,6 +1,7 @@
 """Reads the end offsets of partitions while their leaders may change."""
 import time
 from collections.abc import Iterable
+from contextlib import suppress
 
 from confluent_kafka import IsolationLevel, KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient, OffsetSpec
@@ -22,3 +23,5 @@ def end_offsets(admin: AdminClient, topic: str, partitions: Iterable[int], isola
         except (KafkaException, TimeoutError) as error:
             assert time.monotonic() < end, f"no end offsets of {topic} within {limit_s} s: {error!r}"
             time.sleep(0.1)
+            with suppress(KafkaException):
+                admin.list_topics(timeout=REQUEST_S)  # librdkafka would ask the former leader again, for minutes
