@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Runs steps and prints their results. `.ci/run` sources this file, and sets `$logs` and `$words`.
 
-limit_s=2400 # time limit of a step, to detect hangs
+limit_s=3600 # time limit of a step, to detect hangs; one step can be most of a part
 results=$logs/results # a line for each step: "PASSED FAILED SKIPPED CPU_SECONDS|NAME"
 again=$logs/again
 steps_of_part=$logs/steps-of-part # also those that an earlier part has run

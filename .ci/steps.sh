@@ -6,7 +6,8 @@
 
 # shellcheck disable=SC2034 # .ci/run goes through them
 parts=( # each is a function part_NAME
-    gate optimized code compatibility operations proofs models liveness simulation damage coverage clients faults directories kafka tiering load
+    gate optimized code compatibility operations packages proofs models liveness simulation damage coverage
+    clients quorum faults directories kafka mixed-4.2 tiering load
 )
 
 # system_steps MARKERS FOLDER...: for each folder of tests/, a step without Apache Kafka, and one with it.
@@ -239,7 +240,15 @@ part_compatibility() { # these build commits of the history
 
 part_operations() {
     needs
-    PYTEST_ADDOPTS=--ignore=tests/operations/test_compatibility.py always system_steps slow operations
+    local -x PYTEST_ADDOPTS='--ignore=tests/operations/test_compatibility.py --ignore=tests/operations/test_packages.py'
+    always system_steps slow operations
+}
+
+part_packages() { # these have builds of their own
+    always step 'system packages' packages
+    always step 'python packages' python_packages
+    always step 'image and Debian package' system_tests tests/operations/test_packages.py -k 'not cargo_install'
+    always step 'cargo install' system_tests tests/operations/test_packages.py -k cargo_install
 }
 
 part_proofs() {
@@ -390,7 +399,12 @@ part_coverage() { # each step has a build of its own
 
 part_clients() {
     needs
-    system_steps slow clients security quorum
+    system_steps slow clients security
+}
+
+part_quorum() {
+    needs
+    system_steps slow quorum
 }
 
 part_faults() {
@@ -407,6 +421,10 @@ part_directories() {
 part_kafka() {
     needs
     system_steps slow kafka/compare kafka/mixed
+}
+
+part_mixed-4.2() {
+    needs
     with_earlier_kafka kafka/mixed
 }
 
