@@ -360,7 +360,7 @@ fn candidate_does_not_lead_if_its_disk_fills_before_the_last_vote() {
     for (room, leads) in [(64 << 20, true), (0, false)] {
         let disk = Disk::mount(Path::new(&format!("/candidate-with-room-{room}")));
         let (mut driver, _) = follower(disk.path());
-        driver.env().now += Duration::from_secs(60);
+        driver.env().now += Duration::from_mins(1);
         driver.fire().unwrap();
         // The delay after the fetch that has timed out.
         driver.env().now += Duration::from_millis(20);
