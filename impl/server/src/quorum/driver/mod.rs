@@ -327,7 +327,7 @@ impl<E: Environment> Driver<E> {
     pub fn fire(&mut self) -> Result<(), QuorumError> {
         let now = self.env.now();
         // A timer may make the only voter a leader, which writes at once.
-        if self.disk_space.deadline() <= now || self.timers.values().any(|at| *at <= now) {
+        if !self.state.is_disk_full() && self.timers.values().any(|at| *at <= now) {
             self.has_space_for(0)?;
         }
         while let Some((&timer, &at)) = self.timers.iter().find(|(_, at)| **at <= now) {
@@ -345,6 +345,9 @@ impl<E: Environment> Driver<E> {
         }
         self.peers.expire(now);
         self.forget_silent_strangers();
+        if self.disk_space.deadline() <= now {
+            self.has_space_for(0)?;
+        }
         if self.clean_at <= now {
             self.clean_at = now + self.retention.check_interval();
             self.clean()?;
