@@ -2,7 +2,7 @@
 
 import itertools
 import threading
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
@@ -43,6 +43,37 @@ def until_done(call):
         except KafkaException as error:
             if not (remaining and error.args[0].retriable()):
                 raise
+
+
+class AbortWaited(Exception):
+    """The abort returned only after the partition had a leader again."""
+
+
+@pytest.mark.long
+@pytest.mark.xfail(reason="librdkafka's new epoch waits for the markers: docs/guarantees.md#availability", raises=AbortWaited, strict=True)
+def test_abort_returns_while_a_partition_has_no_leader(tmp_path):
+    """Even if it times out, the abort succeeds when the leader is back, and the producer continues."""
+    with Cluster(tmp_path, combined="k", brokers="k", transaction_state_log_num_partitions=1) as cluster:
+        bootstrap = cluster[1].bootstrap
+        for topic, replicas in (("t", "2,2,2"), ("__transaction_state", "1")):
+            run(KRAFTIG, "topics", "-b", bootstrap, "--create", "--topic", topic, "--replica-assignment", replicas)
+        producer = Producer({"bootstrap.servers": bootstrap, "transactional.id": "id", "transaction.timeout.ms": 600_000, "log_level": 0})
+        until_done(producer.init_transactions)
+        producer.begin_transaction()
+        producer.produce("t", "aborted", partition=0)
+        assert producer.flush(LIMIT_S) == 0
+        cluster.stop(2)
+        with ThreadPoolExecutor(1) as pool:
+            abort = pool.submit(until_done, producer.abort_transaction)
+            has_waited = bool(wait([abort], timeout=12).not_done)  # for longer than one call
+            cluster.start(2)
+            abort.result(LIMIT_S)
+        producer.begin_transaction()
+        producer.produce("t", "committed", partition=0)
+        until_done(producer.commit_transaction)
+        assert until("the marker is written", lambda: read_committed(bootstrap)) == [b"committed"]
+    if has_waited:
+        raise AbortWaited
 
 
 def write_transactions(bootstrap, name, committed, is_done):

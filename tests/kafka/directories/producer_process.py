@@ -4,6 +4,9 @@ import sys
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
+# Under its own name, librdkafka takes a new epoch at each abort on kraftig, but not on Kafka: docs/transactions.md#reused-sequence-numbers
+OTHER_SOFTWARE = {"client.software.name": "test", "client.software.version": "1"}
+
 
 def main() -> None:
     where = {"bootstrap.servers": sys.argv[1], "log_level": 0, "reconnect.backoff.max.ms": 200}
@@ -12,7 +15,7 @@ def main() -> None:
 
     def execute(what: str, id: str, *words: str) -> None:
         if what == "init":
-            producers[id] = Producer({**where, "transactional.id": id, "transaction.timeout.ms": int(words[0]), "linger.ms": 0})
+            producers[id] = Producer({**where, **OTHER_SOFTWARE, "transactional.id": id, "transaction.timeout.ms": int(words[0]), "linger.ms": 0})
         producer = producers[id]
         match what:
             case "init":

@@ -12,12 +12,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
+from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 
 from tests.harness.assertions import eq
-from tests.harness.cluster import Cluster
+from tests.harness.cluster import Cluster, Member
 from tests.harness.node import Node
-from tests.harness.waiting import until
+from tests.harness.waiting import LIMIT_S, until
 from tests.kafka.directories.aging import wait_all
 from tests.kafka.directories.reads import Reader
 from tests.kafka.directories.transactional_producers import LONG_MS, TOPIC, Producers, group_at, idempotent_id, stable_offset
@@ -211,6 +212,30 @@ def test_detects_lost_decisions(server, tmp_path):
     with pytest.raises(AssertionError):
         directories.end(server)
         directories.read()
+
+
+def test_kafka_continues_with_the_new_epoch_of_an_abort(tmp_path):
+    """Only kraftig gives librdkafka this epoch, and marks its record with a start time that Kafka never writes."""
+    node = Member("kraftig", tmp_path, transaction_state_log_num_partitions=1)
+    node.format()
+    node.start()
+    producer = Producer({"bootstrap.servers": node.bootstrap, "transactional.id": "id", "log_level": 0, "reconnect.backoff.max.ms": 200})
+    producer.init_transactions(LIMIT_S)
+
+    def write(value, end):
+        producer.begin_transaction()
+        producer.produce(TOPIC, value, partition=0)
+        eq(producer.flush(LIMIT_S), 0, "unwritten records")
+        end(LIMIT_S)
+
+    write("aborted", producer.abort_transaction)
+    node.stop()
+    node.kind = "kafka"
+    node.start()
+    eq(Producers("java", node.bootstrap).describe("id")[::2], ("Empty", 1), "state and epoch")
+    write("committed", producer.commit_transaction)
+    eq(node.kcat("-C", "-q", "-t", TOPIC, "-p", "0", "-o", "beginning", "-c", "1").stdout, "committed\n", "the first committed record")
+    node.stop()
 
 
 def test_expired_id_starts_again(server, tmp_path):
