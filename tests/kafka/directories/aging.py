@@ -152,9 +152,13 @@ class Workload:
         until(f"{topic} is compacted", lambda: all(files.cleaned(self.node, topic, p) for p in range(partitions)), every_s=0.05)
 
     def commit(self, offset):
+        def succeeds(group, first):
+            at = [TopicPartition("deleted-records", p, first + p) for p in range(3)]
+            result = self.admin.alter_consumer_group_offsets([ConsumerGroupTopicPartitions(group, at)])[group].result(LIMIT_S)
+            return not any(partition.error for partition in result.topic_partitions)
+
         for i, group in enumerate(GROUPS):
-            at = [TopicPartition("deleted-records", p, offset + i + p) for p in range(3)]
-            self.admin.alter_consumer_group_offsets([ConsumerGroupTopicPartitions(group, at)])[group].result(LIMIT_S)
+            until(f"the offsets of {group} are committed", lambda: succeeds(group, offset + i), every_s=0.1)
 
     def committed(self):
         found = {}

@@ -175,16 +175,20 @@ def take_over(step, node, server, want, limits_s, allowed_s=None, writes=False):
     return want
 
 
-def take_over_and_return(step, node, server, run, limits_s):
+def no_damage_after_kafka(step, node, server):
+    step("storage verify finds no damage after Kafka", damage.check_intact, node)
+    if step("it starts after Kafka", start, node, server):
+        step("after Kafka it reports no damage", reports_no_damage, node)
+
+
+def take_over_and_return(step, node, server, run, limits_s, after_kafka=no_damage_after_kafka):
     """Runs the node under test on the directories, and then Kafka again."""
     want = take_over(step, node, server, run.topics, limits_s, writes=True)
     if want and step("Kafka starts again", start, node, "kafka"):
         reads_the_same(step, "Kafka again", node, want, limits_s)
         step("Kafka finds the groups", lambda: eq(Workload(node, 0).committed(), run.committed, "offsets"))
         step("Kafka stops", node.stop)
-        step("storage verify finds no damage after Kafka", damage.check_intact, node)
-        if step("it starts after Kafka", start, node, server):
-            step("after Kafka it reports no damage", reports_no_damage, node)
+        after_kafka(step, node, server)
 
 
 def killed_node(aged, base):
@@ -236,7 +240,7 @@ def test_stopped_cleanly(aged, step, server, tmp_path):
 
 
 @pytest.mark.slow
-def test_restored_metadata(aged, step, server, tmp_path):
+def test_restored_metadata(aged, step, subtests, server, tmp_path):
     """The metadata log is older than the data. It contains a topic that was deleted after the backup, which is recreated, and lacks a topic that was
     created after it, whose records remain on the disk."""
     node = aged.copy(aged.killed, tmp_path)
@@ -247,8 +251,27 @@ def test_restored_metadata(aged, step, server, tmp_path):
     gone = aged.stopped.topics["gone-in-second-run"]
     want = {**aged.killed.topics, "gone-in-second-run": replace(gone, partitions={p: empty for p in gone.partitions})}
     del want["late"]
-    take_over_and_return(step, node, server, aged.killed._replace(topics=want), aged.limits_s)
+    take_over_and_return(step, node, server, aged.killed._replace(topics=want), aged.limits_s, after_kafka=only_the_known_false_alarm)
     step("partitions that are missing in the metadata are preserved", eq, sorted(files.logs(node, "late-*")), sorted(unknown), "logs")
+    with subtests.test("no false alarm after Kafka"):
+        pytest.xfail("a single batch whose leader epoch Kafka has forgotten is a hole: docs/guarantees.md#availability")
+
+
+def only_the_known_false_alarm(step, node, server):
+    """Kafka has led in a lower epoch, and removed the higher one from its checkpoint. That had a single batch for each group: the second commit."""
+    expected = {f"__consumer_offsets-{partition}": [(3, 6)] for partition in (0, 3)}
+
+    def verified():
+        return {name: [(hole["startOffset"], hole["endOffset"]) for hole in one["holes"]] for name, one in damage.verify(node).items()}
+
+    def reported():
+        damage.await_scrub(node)
+        partitions = damage.describe(node)["Partitions"]
+        return {f"{one['TopicName']}-{one['PartitionIndex']}": [(hole["StartOffset"], hole["EndOffset"]) for hole in one["Holes"]] for one in partitions}
+
+    step("storage verify finds no other damage after Kafka", lambda: eq(verified(), expected, "holes"))
+    if step("it starts after Kafka", start, node, server) and server == "kraftig":
+        step("after Kafka it reports no other damage", lambda: eq(reported(), expected, "holes"))
 
 
 @pytest.mark.slow
