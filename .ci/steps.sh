@@ -6,7 +6,7 @@
 
 # shellcheck disable=SC2034 # .ci/run goes through them
 parts=( # each is a function part_NAME
-    gate optimized code compatibility operations packages proofs models liveness simulation damage coverage
+    gate optimized code libraries compatibility operations packages proofs models liveness simulation damage coverage
     clients quorum faults directories kafka mixed-4.2 tiering load
 )
 
@@ -232,9 +232,14 @@ part_code() {
     always step 'fuzz' fuzz "${FUZZ_SECONDS:-10}"
 }
 
-part_compatibility() { # these build commits of the history
-    needs
+part_libraries() { # this and the next part build commits of the history
+    always step 'system packages' packages
+    always step 'toolchain' toolchain
     always step 'public items stay' public_items
+}
+
+part_compatibility() {
+    needs
     always step 'earlier releases' system_tests tests/operations/test_compatibility.py
 }
 
