@@ -262,11 +262,15 @@ def only_the_known_false_alarm(step, node, server):
     expected = {f"__consumer_offsets-{partition}": [(3, 6)] for partition in (0, 3)}
 
     def verified():
-        return {name: [(hole["startOffset"], hole["endOffset"]) for hole in one["holes"]] for name, one in damage.verify(node).items()}
+        replicas = damage.verify(node)
+        assert not any(one["lostEnd"] or one["error"] for one in replicas.values()), replicas
+        return {name: [(hole["startOffset"], hole["endOffset"]) for hole in one["holes"]] for name, one in replicas.items()}
 
     def reported():
         damage.await_scrub(node)
-        partitions = damage.describe(node)["Partitions"]
+        found = damage.describe(node)
+        partitions = found["Partitions"]
+        eq((found["Noticed"], found["SetAside"], {one["LostEndOffset"] for one in partitions}), (len(expected), [], {-1}), "alarms, copies and lost ends")
         return {f"{one['TopicName']}-{one['PartitionIndex']}": [(hole["StartOffset"], hole["EndOffset"]) for hole in one["Holes"]] for one in partitions}
 
     step("storage verify finds no other damage after Kafka", lambda: eq(verified(), expected, "holes"))
