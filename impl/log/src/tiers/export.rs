@@ -115,12 +115,19 @@ impl Export {
     /// [`LogError::Damaged`] at a wrong checksum, offset or leader epoch. A batch is checked with
     /// its last byte, so the parts are only valid once the last one is read.
     pub fn read(&mut self, bytes: usize) -> Result<Option<Bytes>, LogError> {
+        let mut part = Vec::new();
+        Ok(self.read_into(bytes, &mut part)?.then(|| part.into()))
+    }
+
+    /// Like [`read`](Self::read), but replaces the content of `part`. Returns `false` at the end.
+    pub fn read_into(&mut self, bytes: usize, part: &mut Vec<u8>) -> Result<bool, LogError> {
         let range = self.returned..self.returned.saturating_add(bytes);
-        let Some(part) = self.slice.range(range) else { return Ok(None) };
-        let part = unless_lost(part.read())?.ok_or_else(|| self.damaged("it cannot be read"))?;
+        let Some(slice) = self.slice.range(range) else { return Ok(false) };
+        part.resize(slice.len(), 0);
+        unless_lost(slice.read_into(0, part))?.ok_or_else(|| self.damaged("it cannot be read"))?;
         self.returned += part.len();
-        self.check_part(&part).map_err(|problem| self.damaged(&problem))?;
-        Ok(Some(part))
+        self.check_part(part).map_err(|problem| self.damaged(&problem))?;
+        Ok(true)
     }
 
     fn check_part(&mut self, mut part: &[u8]) -> Result<(), String> {

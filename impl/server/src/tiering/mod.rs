@@ -4,6 +4,7 @@
 //! The decisions are made under the lock of a partition, in `storage`. No call of the store is made
 //! there, so a store that hangs delays only the tasks of this layer.
 
+mod buffers;
 mod janitor;
 mod metadata;
 mod problems;
@@ -30,6 +31,7 @@ use tokio::time::sleep;
 use crate::broker::Broker;
 use crate::config::TieringConfig;
 use crate::storage::Key;
+use buffers::Buffers;
 use metadata::MetadataTopic;
 use problems::{Activity, Problems};
 use quota::Quota;
@@ -51,6 +53,7 @@ pub(crate) struct Tiering {
     topic: MetadataTopic,
     problems: Mutex<Problems>,
     copy_quota: Mutex<Quota>,
+    buffers: Buffers,
 }
 
 /// The numbers of operations on the store since the start, and of their bytes.
@@ -83,6 +86,7 @@ impl Tiering {
             topic: MetadataTopic::new(broker.clone(), &config),
             problems: Mutex::default(),
             copy_quota: Mutex::default(),
+            buffers: Buffers::default(),
             broker,
             config,
         }

@@ -19,6 +19,7 @@ use kraftig_wire::ErrorCode;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
+use super::buffers::Buffer;
 use super::problems::Activity;
 use super::{Backoff, Leading, MAX_TICK, Tiering, blocking, metadata, name};
 use crate::storage::{Key, Partition, now_ms};
@@ -147,11 +148,11 @@ impl Tiering {
         export: Export,
         writer: &mut Writer,
     ) -> Result<Indexes, Stop> {
-        let mut reading = read_next(partition.clone(), Box::new(export));
+        let mut reading = read_next(partition.clone(), Box::new(export), self.buffers.take());
         let Exported { offsets, times, producers, epochs, aborted } = loop {
             match reading.await.ok().flatten().ok_or(Stop::Unreadable)? {
                 Read::Part(export, part) => {
-                    reading = read_next(partition.clone(), export);
+                    reading = read_next(partition.clone(), export, self.buffers.take());
                     self.wait_for_quota(partition.key(), copy, part.len()).await?;
                     writer.add(part).await.map_err(|error| self.upload_failed(&error))?;
                 }
@@ -231,11 +232,15 @@ impl Started {
 
 /// Starts to read on another thread. The result is `None` after an error, which the partition has
 /// handled.
-fn read_next(partition: Arc<Partition>, mut export: Box<Export>) -> JoinHandle<Option<Read>> {
+fn read_next(
+    partition: Arc<Partition>,
+    mut export: Box<Export>,
+    mut part: Buffer,
+) -> JoinHandle<Option<Read>> {
     spawn_blocking(move || {
-        let read = match export.read(PART_BYTES) {
-            Ok(Some(part)) => Ok(Read::Part(export, part)),
-            Ok(None) => export.finish().map(Read::End),
+        let read = match export.read_into(PART_BYTES, &mut part.bytes) {
+            Ok(true) => Ok(Read::Part(export, Bytes::from_owner(part))),
+            Ok(false) => export.finish().map(Read::End),
             Err(error) => Err(error),
         };
         read.map_err(|error| partition.failed(error)).ok()
