@@ -32,6 +32,7 @@ from tests.harness.waiting import LIMIT_S, until
 
 pytestmark = pytest.mark.slow
 COMMITS = ["a96cf1c", "2934795", "b5c8e0d", "acff92a9", "bc1ac17a"]  # the releases whose files and commands must remain compatible
+COMMITS_WITH_COMPACTION = COMMITS[COMMITS.index("2934795"):]
 COMMITS_WITH_KAFKA_4_4 = COMMITS[COMMITS.index("acff92a9"):]  # they have its levels, share and streams groups, and controller traces of format 3
 # Defaults that were wrong, each with its former value and that of Kafka. Without this interval, many joins of a group stall its coordinator.
 CORRECTED_DEFAULTS = {"group.streams.assignment.interval.ms": ("0", "1000")}
@@ -254,16 +255,23 @@ def test_earlier_build_opens_a_new_directory(earlier, tmp_path):
 
 
 def test_files_of_the_earlier_build_cause_no_alarm(earlier, tmp_path):
-    """Neither those that it has left at a kill, nor those that it has changed after this build."""
+    """It has left them at a kill."""
+    node = Upgraded(tmp_path, earlier.kraftig)
+    node.start_and_write()
+    node.kill()
+    damage.check_intact(node)
+    node.binary = KRAFTIG
+    damage.check_no_alarm(node.start(*damage.SCRUB_FLAGS))
+    node.stop()
+
+
+@pytest.mark.parametrize("earlier", COMMITS_WITH_COMPACTION, indirect=True)
+def test_a_compaction_by_the_earlier_build_causes_no_alarm(earlier, tmp_path):
     def select_other(is_earlier):
         node.binary = earlier.kraftig if is_earlier else KRAFTIG
 
     node = Upgraded(tmp_path, earlier.kraftig)
     node.start_and_write()
-    node.kill()
-    damage.check_intact(node)
-    select_other(False)
-    damage.check_no_alarm(node.start(*damage.SCRUB_FLAGS))
     node.stop()
     damage.check_no_alarm_after_a_compaction(node, select_other)
 
