@@ -39,3 +39,28 @@ impl Drop for Buffer {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::*;
+
+    #[test]
+    fn a_part_is_reused_after_its_last_user() {
+        let buffers = Buffers::default();
+        let mut buffer = buffers.take();
+        buffer.bytes.push(7);
+        let held_by_store = Bytes::from_owner(buffer).slice(..);
+        assert!(buffers.take().bytes.is_empty());
+        drop(held_by_store);
+        assert_eq!(buffers.take().bytes, [7]);
+    }
+
+    #[test]
+    fn surplus_buffers_are_freed() {
+        let buffers = Buffers::default();
+        drop([(); 2 * MAX_UNUSED].map(|()| buffers.take()));
+        assert_eq!(lock(&buffers.0).len(), MAX_UNUSED);
+    }
+}
