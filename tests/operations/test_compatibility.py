@@ -117,7 +117,11 @@ def same_commands(was, now):
 
 @pytest.mark.parametrize("program", Build._fields)
 def test_commands_and_flags(earlier, program):
-    same_commands(commands(getattr(earlier, program)), commands(getattr(CURRENT, program)))
+    current = getattr(CURRENT, program)
+    was, now = commands(getattr(earlier, program)), commands(current)
+    # The help of `link` lists only the models that have a proof. The others still have their own help.
+    hidden = [commands(current, *path) for path, flag in was - now if flag is None and path[0] == "link"]
+    same_commands(was, now.union(*hidden))
 
 
 def shape(value):
