@@ -10,7 +10,7 @@ use kraftig_wire::batch::BatchHeader;
 use super::random::Random;
 
 /// The position of the epoch in a batch. The checksum does not cover it, and a start notices a
-/// wrong one only if the epochs then decrease.
+/// wrong one only if it contradicts another epoch.
 const EPOCH: Range<usize> = 12..16;
 /// The size of a file's end, which is damaged more often because followers fetch it.
 const TAIL_BYTES: usize = 1_000;

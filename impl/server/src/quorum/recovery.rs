@@ -61,57 +61,64 @@ pub(super) struct Damage {
     pub(super) may_be_torn: bool,
 }
 
-/// Reads the segments of a log that begins at `start`, and was flushed up to `flushed`.
+/// Reads the segments of a log that begins at `start`. By its marks it was flushed up to `flushed`,
+/// and its latest snapshot ends at `snapshot`.
+///
+/// The checksum of a batch covers neither its offset nor its epoch. They are compared with the
+/// previous batch, and the epoch also with the snapshot and the marks.
 pub(super) fn scan(
     segments: &[PathBuf],
     start: Offset,
     flushed: Position,
+    snapshot: Position,
 ) -> Result<Scan, QuorumError> {
-    let mut intact = Position { epoch: Epoch(0), end: start };
+    // Otherwise the snapshot may be a leader's that was about to replace the log.
+    let continues_snapshot = snapshot < flushed;
+    let (mut intact, mut damage) = (Position { epoch: Epoch(0), end: start }, None);
+    // The result if the epoch of the last batch so far turns out to be wrong.
+    let mut without_last = None;
+    let mut buffer = Vec::new();
     for (segment, path) in segments.iter().enumerate() {
         let file = disk::open(path)?;
-        let (position, has_wrong_epoch) = end_of_intact_batches(&file, &mut intact, flushed)?;
-        if position == file.len()? {
-            continue;
+        let (length, mut position) = (file.len()?, 0);
+        while let Some(header) = intact_batch_at(&file, position, length, &mut buffer)?
+            && header.base_offset == intact.end.0
+        {
+            let batch =
+                Position { epoch: Epoch(header.leader_epoch), end: Offset(header.next_offset()) };
+            let without_batch =
+                Scan { intact, damage: Some(Damage { segment, position, may_be_torn: false }) };
+            if continues_snapshot && !can_share_a_log(batch, snapshot) {
+                return Ok(without_batch);
+            }
+            if batch.epoch < intact.epoch {
+                // Either of the two epochs may be the damaged one.
+                return Ok(without_last.unwrap_or(without_batch));
+            }
+            (intact, without_last) = (batch, Some(without_batch));
+            position += header.size() as u64;
         }
-        let end = intact.end.0;
-        let may_be_torn = segment + 1 == segments.len()
-            && !has_wrong_epoch
-            && (has_missing_sector(&file, position, end)?
-                || !is_followed_by_intact_batch(&file, position, end)?);
-        return Ok(Scan { intact, damage: Some(Damage { segment, position, may_be_torn }) });
-    }
-    Ok(Scan { intact, damage: None })
-}
-
-/// Returns the position after the last intact batch, and whether a wrong epoch follows.
-/// Advances `intact` to it. The checksum covers neither offset nor epoch, so these are compared
-/// with the previous batch, and with `flushed`.
-fn end_of_intact_batches(
-    file: &File,
-    intact: &mut Position,
-    flushed: Position,
-) -> Result<(u64, bool), QuorumError> {
-    let (length, mut position) = (file.len()?, 0);
-    let mut before_previous = (position, *intact);
-    let mut buffer = Vec::new();
-    while let Some(header) = intact_batch_at(file, position, length, &mut buffer)? {
-        if header.base_offset != intact.end.0 {
+        if position < length {
+            let end = intact.end.0;
+            let may_be_torn = segment + 1 == segments.len()
+                && (has_missing_sector(&file, position, end)?
+                    || !is_followed_by_intact_batch(&file, position, end)?);
+            damage = Some(Damage { segment, position, may_be_torn });
             break;
         }
-        if header.leader_epoch < intact.epoch.0 {
-            // Either of the two epochs may be the damaged one.
-            (position, *intact) = before_previous;
-            return Ok((position, true));
-        }
-        if header.next_offset() == flushed.end.0 && header.leader_epoch != flushed.epoch.0 {
-            return Ok((position, true));
-        }
-        before_previous = (position, *intact);
-        position += header.size() as u64;
-        *intact = Position { epoch: Epoch(header.leader_epoch), end: Offset(header.next_offset()) };
     }
-    Ok((position, false))
+    // Only the marks can show a wrong epoch of the last batch. They show nothing if the log has
+    // passed them: after a power loss or a run of Kafka, they may name records that were replaced.
+    let differs_from_marks = intact.end == flushed.end && intact.epoch != flushed.epoch;
+    match without_last {
+        Some(scan) if differs_from_marks && scan.intact.max(snapshot) <= flushed => Ok(scan),
+        _ => Ok(Scan { intact, damage }),
+    }
+}
+
+/// Whether one log can have both positions: its epochs never decrease, and a record has only one.
+fn can_share_a_log(one: Position, other: Position) -> bool {
+    one.cmp(&other) == one.end.cmp(&other.end)
 }
 
 /// Returns the header of the batch at `position` if its checksum is valid.

@@ -83,7 +83,8 @@ impl Repair<'_> {
             let error = QuorumError::NoBeginning { directory: directory.to_owned() };
             return Ok(Some((Fault::Beginning, error)));
         };
-        let Scan { intact, damage } = recovery::scan(&segments, start, self.marks.flushed)?;
+        let Scan { intact, damage } =
+            recovery::scan(&segments, start, self.marks.flushed, latest.into())?;
         for id in &snapshots {
             let Some(error) = snapshot_damage(directory, *id, *id == latest)? else { continue };
             let has_other = start == Offset::ZERO || snapshots.len() > 1;
@@ -167,8 +168,10 @@ impl Repair<'_> {
     /// of Kafka.
     fn has_outdated_marks(&self, fault: &Fault, segments: &[PathBuf]) -> Result<bool, QuorumError> {
         let flushed = self.marks.flushed;
-        let is_later = |id: &SnapshotId| id.end > flushed.end;
-        if flushed.end == Offset::ZERO || snapshot::list(self.directory)?.iter().any(is_later) {
+        let snapshots = snapshot::list(self.directory)?;
+        let latest = Position::from(snapshots.last().copied().unwrap_or_default());
+        let has_later_snapshot = latest.end > flushed.end || latest.epoch > flushed.epoch;
+        if flushed.end == Offset::ZERO || has_later_snapshot {
             return Ok(true);
         }
         let (Some(first), Some(last)) = (segments.first(), segments.last()) else {
@@ -176,7 +179,7 @@ impl Repair<'_> {
         };
         let start = recovery::base_of(first).unwrap_or_default();
         let is_damaged_later = matches!(fault, Fault::Records(_))
-            && recovery::scan(segments, start, flushed)?.intact >= flushed;
+            && recovery::scan(segments, start, flushed, latest)?.intact >= flushed;
         Ok(is_damaged_later
             || recovery::base_of(last) > Some(flushed.end)
             || recovery::find_batch(&disk::open(last)?, 0, flushed.end)?.is_some())

@@ -10,8 +10,8 @@ use kraftig_log::disk::simulated::Disk;
 use kraftig_log::snapshot::{self, SnapshotHeader, SnapshotWriter};
 use kraftig_log::{LogConfig, disk, quorum_state};
 use kraftig_spec::quorum::{
-    Answer, BeginQuorumEpoch, Claim, Config, Error, Fetch, FetchAnswer, FetchSnapshot, Request,
-    Response, Timeouts, Vote, VoteAnswer,
+    Answer, BeginQuorumEpoch, Claim, Config, Error, Fetch, FetchAnswer, FetchSnapshot, Position,
+    Request, Response, Timeouts, Vote, VoteAnswer,
 };
 use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset, ReplicaKey, SnapshotId};
 use kraftig_wire::batch::batches;
@@ -219,6 +219,14 @@ impl Node {
         bytes
     }
 
+    /// Sets the marks back to a log of an earlier epoch, which a later leader has replaced.
+    fn mark_replaced_log(&self, end: i64) {
+        let mut stored = marks::read(&self.directory(), replica(1)).unwrap().unwrap();
+        stored.flushed = Position { epoch: Epoch(0), end: Offset(end) };
+        stored.committed = Position::default();
+        marks::MarksFile::create(&self.directory(), replica(1), stored).unwrap();
+    }
+
     /// Replaces `quorum-state`, or removes it.
     fn damage_election_state(&self, content: Option<&str>) {
         let path = self.directory().join(quorum_state::FILE_NAME);
@@ -350,10 +358,68 @@ fn outdated_marks_make_a_damaged_voter_unsure() {
 
 #[test]
 fn wrong_epoch_of_the_last_batch_is_damage() {
-    let node = Node::new("last-epoch", 3, &[]);
-    node.damage_batch(END - 1, IN_EPOCH - 1);
+    for snapshots in [&[][..], &[18]] {
+        let node = Node::new("last-epoch", 3, snapshots);
+        node.damage_batch(END - 1, IN_EPOCH - 1);
+        let mut driver = node.start().unwrap();
+        assert_eq!(condition(&mut driver), (END - 1, Some(Trouble::Repairing)));
+        node.catch_up(&mut driver);
+    }
+}
+
+#[test]
+fn wrong_epoch_at_the_end_of_a_segment_is_set_aside() {
+    let node = Node::new("segment-epoch", 3, &[]);
+    node.damage_batch(20, IN_EPOCH - 1);
     let mut driver = node.start().unwrap();
-    assert_eq!(condition(&mut driver), (END - 1, Some(Trouble::Repairing)));
+    assert_eq!(condition(&mut driver), (20, Some(Trouble::Repairing)));
+    node.catch_up(&mut driver);
+}
+
+#[test]
+fn wrong_epoch_before_a_snapshot_does_not_let_it_replace_the_log() {
+    let node = Node::new("epoch-before", 3, &[1]);
+    node.damage_batch(0, IN_EPOCH);
+    assert_eq!(condition(&mut node.start().unwrap()), (END, None));
+}
+
+#[test]
+fn wrong_epoch_after_a_snapshot_does_not_let_it_replace_the_log() {
+    let (among, alone) = (Node::new("epoch-after", 3, &[16]), Node::new("epoch-alone", 1, &[16]));
+    for node in [&among, &alone] {
+        for base in [0, 6, 11] {
+            disk::remove(&node.segment(base)).unwrap();
+        }
+        node.damage_batch(16, IN_EPOCH);
+    }
+    assert!(matches!(alone.refusal(), QuorumError::Damaged { .. }));
+    let mut driver = among.start().unwrap();
+    assert_eq!(condition(&mut driver), (16, Some(Trouble::Repairing)));
+    among.catch_up(&mut driver);
+}
+
+#[test]
+fn marks_of_a_replaced_log_show_no_wrong_epoch() {
+    // A later batch, the previous one, or only the snapshot shows that the log has passed them.
+    for (snapshots, marked) in [(&[][..], 1), (&[], END), (&[8, 16], 17)] {
+        let node = Node::new("replaced", 3, snapshots);
+        let mut driver = node.start().unwrap();
+        driver.clean().unwrap();
+        assert_eq!(driver.env().status.start.0, snapshots.last().copied().unwrap_or(0));
+        driver.close().unwrap();
+        node.mark_replaced_log(marked);
+        assert_eq!(condition(&mut node.start().unwrap()), (END, None), "marked {marked}");
+        assert!(node.set_aside().is_empty());
+    }
+}
+
+#[test]
+fn marks_of_a_longer_replaced_log_make_a_damaged_voter_unsure() {
+    let node = Node::cleaned("replaced-damaged", 3);
+    node.mark_replaced_log(END + 10);
+    node.damage_snapshot(18, IN_SNAPSHOT_RECORDS);
+    let mut driver = node.start().unwrap();
+    assert!(!grants(&mut driver, 1));
     node.catch_up(&mut driver);
 }
 
