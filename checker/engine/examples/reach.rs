@@ -66,7 +66,8 @@ fn quorum() {
         report(&format!("{bounds:?}"), QuorumModel::new(bounds));
     }
     for accident in Accident::ALL {
-        let bounds = accidents::Bounds::of(accident, 1, 0);
+        // Only with a value can the two histories of a restore commit different records.
+        let bounds = accidents::Bounds::of(accident, 1, u8::from(accident == Accident::Restored));
         report(&format!("{bounds:?}"), Checked::<Accidents>::new(bounds));
     }
 }

@@ -522,6 +522,16 @@ fn unsure_voter_counts_only_when_all_others_have_answered() {
 }
 
 #[test]
+fn survey_asks_the_bootstrap_servers_for_a_voter_that_the_log_lacks() {
+    let config = Config { bootstrap: ids(&[-2]), ..config(3) };
+    let (mut state, _) = restarted(config, elected(1, Some(2), None), unsure());
+    assert_eq!(fetches(&state), [(2, -1), (3, -1)]);
+    let (epoch, voters) = (Epoch(1), ids(&[1, 2, 3, 4]));
+    step::<u8>(&mut state, Event::Surveyed { node: NodeId(3), epoch, log: at(1, 9), voters });
+    assert_eq!(fetches(&state), [(2, -1), (4, -1), (-2, -1)]);
+}
+
+#[test]
 fn survey_leaves_an_epoch_in_which_the_node_could_vote_again() {
     for (before, latest, after) in [
         (elected(1, Some(2), None), 1, elected(1, Some(2), None)),
