@@ -44,6 +44,7 @@ pub(super) fn base_of(segment: &Path) -> Option<Offset> {
 }
 
 /// How far a log can be read.
+#[derive(Clone, Copy)]
 pub(super) struct Scan {
     /// The end of the intact batches at its beginning.
     pub(super) intact: Position,
@@ -52,6 +53,7 @@ pub(super) struct Scan {
 }
 
 /// The first bytes of a log that are no intact batch.
+#[derive(Clone, Copy)]
 pub(super) struct Damage {
     /// The index of their segment.
     pub(super) segment: usize,
@@ -72,11 +74,10 @@ pub(super) fn scan(
     flushed: Position,
     snapshot: Position,
 ) -> Result<Scan, QuorumError> {
-    // Otherwise the snapshot may be a leader's that was about to replace the log.
-    let continues_snapshot = snapshot < flushed;
     let (mut intact, mut damage) = (Position { epoch: Epoch(0), end: start }, None);
-    // The result if the epoch of the last batch so far turns out to be wrong.
-    let mut without_last = None;
+    // The results if one of two batches turns out to have a wrong epoch: the last one so far, and
+    // the first one that contradicts the snapshot.
+    let (mut without_last, mut against_snapshot) = (None, None);
     let mut buffer = Vec::new();
     for (segment, path) in segments.iter().enumerate() {
         let file = disk::open(path)?;
@@ -88,12 +89,12 @@ pub(super) fn scan(
                 Position { epoch: Epoch(header.leader_epoch), end: Offset(header.next_offset()) };
             let without_batch =
                 Scan { intact, damage: Some(Damage { segment, position, may_be_torn: false }) };
-            if continues_snapshot && !can_share_a_log(batch, snapshot) {
-                return Ok(without_batch);
-            }
             if batch.epoch < intact.epoch {
-                // Either of the two epochs may be the damaged one.
-                return Ok(without_last.unwrap_or(without_batch));
+                // Either epoch may be the damaged one, unless the snapshot confirms the first.
+                return Ok(without_last.filter(|_| intact != snapshot).unwrap_or(without_batch));
+            }
+            if !can_share_a_log(batch, snapshot) {
+                against_snapshot.get_or_insert(without_batch);
             }
             (intact, without_last) = (batch, Some(without_batch));
             position += header.size() as u64;
@@ -107,13 +108,18 @@ pub(super) fn scan(
             break;
         }
     }
-    // Only the marks can show a wrong epoch of the last batch. They show nothing if the log has
-    // passed them: after a power loss or a run of Kafka, they may name records that were replaced.
-    let differs_from_marks = intact.end == flushed.end && intact.epoch != flushed.epoch;
-    match without_last {
-        Some(scan) if differs_from_marks && scan.intact.max(snapshot) <= flushed => Ok(scan),
-        _ => Ok(Scan { intact, damage }),
-    }
+    // A leader's snapshot may contradict the log that it was about to replace. But no leader sends
+    // one to a node whose log is beyond it.
+    let is_beyond_snapshot = intact.end > snapshot.end && intact.epoch >= snapshot.epoch;
+    // The marks show nothing if the log has passed them before its last batch. After a power loss
+    // or a run of Kafka, they may name records that a later leader has replaced.
+    let is_against_marks = |before: &Scan| {
+        let is_marked = intact.end == flushed.end && before.intact.max(snapshot) <= flushed;
+        is_marked && intact.epoch != flushed.epoch
+    };
+    let wrong_epoch =
+        against_snapshot.filter(|_| is_beyond_snapshot).or(without_last.filter(is_against_marks));
+    Ok(wrong_epoch.unwrap_or(Scan { intact, damage }))
 }
 
 /// Whether one log can have both positions: its epochs never decrease, and a record has only one.

@@ -152,9 +152,10 @@ impl Repair<'_> {
                 }
             }
             Fault::Records(damage) => {
+                // A later segment may be all that reveals a wrong epoch, so it goes last.
+                set_aside::tail(&segments[damage.segment], damage.position)?;
                 let later = &segments[damage.segment + 1..];
                 later.iter().rev().try_for_each(|it| set_aside::file(it))?;
-                set_aside::tail(&segments[damage.segment], damage.position)?;
             }
             Fault::Beginning => {
                 set_aside::log(directory)?;

@@ -1,6 +1,7 @@
 //! Tests of the thread with a real directory: its events, and the recovery after a crash.
 
 mod driver;
+mod epochs;
 mod network;
 mod recorder;
 mod repair;

@@ -219,10 +219,10 @@ impl Node {
         bytes
     }
 
-    /// Sets the marks back to a log of an earlier epoch, which a later leader has replaced.
-    fn mark_replaced_log(&self, end: i64) {
+    /// Sets the marks back, as a power loss or a run of Kafka leaves them.
+    fn mark_flushed(&self, epoch: i32, end: i64) {
         let mut stored = marks::read(&self.directory(), replica(1)).unwrap().unwrap();
-        stored.flushed = Position { epoch: Epoch(0), end: Offset(end) };
+        stored.flushed = Position { epoch: Epoch(epoch), end: Offset(end) };
         stored.committed = Position::default();
         marks::MarksFile::create(&self.directory(), replica(1), stored).unwrap();
     }
@@ -358,13 +358,11 @@ fn outdated_marks_make_a_damaged_voter_unsure() {
 
 #[test]
 fn wrong_epoch_of_the_last_batch_is_damage() {
-    for snapshots in [&[][..], &[18]] {
-        let node = Node::new("last-epoch", 3, snapshots);
-        node.damage_batch(END - 1, IN_EPOCH - 1);
-        let mut driver = node.start().unwrap();
-        assert_eq!(condition(&mut driver), (END - 1, Some(Trouble::Repairing)));
-        node.catch_up(&mut driver);
-    }
+    let node = Node::new("last-epoch", 3, &[]);
+    node.damage_batch(END - 1, IN_EPOCH - 1);
+    let mut driver = node.start().unwrap();
+    assert_eq!(condition(&mut driver), (END - 1, Some(Trouble::Repairing)));
+    node.catch_up(&mut driver);
 }
 
 #[test]
@@ -400,27 +398,22 @@ fn wrong_epoch_after_a_snapshot_does_not_let_it_replace_the_log() {
 
 #[test]
 fn marks_of_a_replaced_log_show_no_wrong_epoch() {
-    // A later batch, the previous one, or only the snapshot shows that the log has passed them.
-    for (snapshots, marked) in [(&[][..], 1), (&[], END), (&[8, 16], 17)] {
-        let node = Node::new("replaced", 3, snapshots);
-        let mut driver = node.start().unwrap();
-        driver.clean().unwrap();
-        assert_eq!(driver.env().status.start.0, snapshots.last().copied().unwrap_or(0));
-        driver.close().unwrap();
-        node.mark_replaced_log(marked);
-        assert_eq!(condition(&mut node.start().unwrap()), (END, None), "marked {marked}");
-        assert!(node.set_aside().is_empty());
-    }
+    let node = Node::new("replaced", 3, &[]);
+    node.mark_flushed(0, 22);
+    assert_eq!(condition(&mut node.start().unwrap()), (END, None));
+    assert!(node.set_aside().is_empty());
 }
 
 #[test]
-fn marks_of_a_longer_replaced_log_make_a_damaged_voter_unsure() {
-    let node = Node::cleaned("replaced-damaged", 3);
-    node.mark_replaced_log(END + 10);
-    node.damage_snapshot(18, IN_SNAPSHOT_RECORDS);
-    let mut driver = node.start().unwrap();
-    assert!(!grants(&mut driver, 1));
-    node.catch_up(&mut driver);
+fn marks_before_the_snapshot_make_a_damaged_voter_unsure() {
+    for (epoch, end) in [(0, END + 10), (1, 17)] {
+        let node = Node::cleaned("before-marks", 3);
+        node.mark_flushed(epoch, end);
+        node.damage_snapshot(18, IN_SNAPSHOT_RECORDS);
+        let mut driver = node.start().unwrap();
+        assert!(!grants(&mut driver, END - 1), "epoch {epoch}");
+        node.catch_up(&mut driver);
+    }
 }
 
 #[test]
@@ -712,9 +705,11 @@ fn interrupted_repair_keeps_the_loss() {
         Node::new("cut-unmarked", 3, &[]),
         Node::new("cut-election", 3, &[]),
         Node::cleaned("cut-beginning", 3),
+        Node::new("cut-epoch", 3, &[]),
     ];
-    let [records, unmarked, election, beginning] = &nodes;
+    let [records, unmarked, election, beginning, epoch] = &nodes;
     records.damage_batch(13, IN_RECORDS);
+    epoch.damage_batch(20, IN_EPOCH - 1);
     unmarked.damage_batch(13, IN_RECORDS);
     marks::remove(&unmarked.directory()).unwrap();
     election.damage_election_state(Some("{"));
