@@ -224,7 +224,9 @@ optimized_searches() {
 }
 
 part_code() {
-    needs
+    always step 'system packages' packages
+    always step 'toolchain' toolchain
+    downloads
     POWER_LOSS_TIMES=5 with_clippy step 'power lost at every change' cargo test --workspace --test power_loss
     step 'other systems' other_systems
     step 'other codecs agree' cargo test --manifest-path impl/wire/interop/Cargo.toml --target-dir "$target/interop"
