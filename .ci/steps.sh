@@ -6,7 +6,7 @@
 
 # shellcheck disable=SC2034 # .ci/run goes through them
 parts=( # each is a function part_NAME
-    gate optimized code libraries compatibility operations packages proofs models liveness simulation damage coverage
+    gate optimized code libraries compatibility operations packages proofs models liveness simulation histories damage coverage
     clients quorum faults directories kafka mixed-4.2 tiering load
 )
 
@@ -389,6 +389,10 @@ part_simulation() {
     always step "simulation of 500 clusters from seed $first" "$KRAFTIG_SIMULATE" --cluster --seeds 500 --first-seed "$first" --keep-going
     step 'simulation beyond the guarantees' "$KRAFTIG_SIMULATE" --cluster --seeds 300 --beyond-guarantees
     step 'simulation finds the known bugs' "$KRAFTIG_SIMULATE" --cluster --known-bugs --seeds 1000
+}
+
+part_histories() { # each known bug that they miss takes 100 seeds
+    simulator
     step 'histories find most known bugs' "$KRAFTIG_SIMULATE" --cluster --known-bugs --no-replay
 }
 
