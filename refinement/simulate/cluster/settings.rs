@@ -388,6 +388,7 @@ fn share_groups(others: &Keys, random: &mut Rng) -> Keys {
         "group.share.record.lock.duration.ms" = 1000,
         "group.share.partition.max.record.locks" = 100,
         "group.share.max.delivery.count.limit" = 25,
+        "group.share.max.share.sessions" = 1000,
     }
 }
 

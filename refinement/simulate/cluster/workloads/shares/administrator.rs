@@ -39,7 +39,17 @@ impl Administrator {
             ("share.isolation.level", isolation),
             ("share.auto.offset.reset", if starts_at_end { "latest" } else { "earliest" }),
         ];
-        let request = alter_configs(GROUP_RESOURCE, &NAME, &configs);
+        self.alter(&configs).await;
+    }
+
+    /// Changes a setting of the running group. The history does not depend on this one, and trace
+    /// replay checks that the share partitions use it.
+    pub(super) async fn widen_window(&mut self) {
+        self.alter(&[("share.partition.max.record.locks", "200")]).await;
+    }
+
+    async fn alter(&mut self, configs: &[(&str, &str)]) {
+        let request = alter_configs(GROUP_RESOURCE, &NAME, configs);
         loop {
             let broker = self.router.any();
             let response = self.router.send(broker, 1, &request).await;

@@ -99,6 +99,7 @@ pub(crate) async fn run(context: Context) {
     let healthy_since = now();
     // The start offset of a partition that has lost records may be beyond its end.
     if !may_lose_records {
+        administrator.widen_window().await;
         producer.end_transactions().await;
         let logs = administrator.drain(&shared, &mut producer).await;
         let mut history = shared.history.borrow_mut();
