@@ -179,8 +179,10 @@ impl Repair<'_> {
             return Ok(false);
         };
         let start = recovery::base_of(first).unwrap_or_default();
+        // The marks are in question, so this scan does not use them. A last batch of a later epoch
+        // may be damaged, but it may also have replaced the marked one.
         let is_damaged_later = matches!(fault, Fault::Records(_))
-            && recovery::scan(segments, start, flushed, latest)?.intact >= flushed;
+            && recovery::scan(segments, start, Position::default(), latest)?.intact >= flushed;
         Ok(is_damaged_later
             || recovery::base_of(last) > Some(flushed.end)
             || recovery::find_batch(&disk::open(last)?, 0, flushed.end)?.is_some())

@@ -366,6 +366,16 @@ fn wrong_epoch_of_the_last_batch_is_damage() {
 }
 
 #[test]
+fn last_batch_of_a_later_epoch_than_the_marks_is_not_forgotten() {
+    let node = Node::new("later-epoch", 3, &[]);
+    // The same bytes as if a later leader had replaced the batch, just before a power loss.
+    node.damage_batch(END - 1, IN_EPOCH - 1);
+    let mut driver = node.start().unwrap();
+    assert!(!grants(&mut driver, END));
+    node.catch_up(&mut driver);
+}
+
+#[test]
 fn wrong_epoch_at_the_end_of_a_segment_is_set_aside() {
     let node = Node::new("segment-epoch", 3, &[]);
     node.damage_batch(20, IN_EPOCH - 1);
