@@ -40,14 +40,36 @@ beside() {
 
 # run_steps FUNCTION: a step returns 0 even if it fails. So any other status means that the function has not run all of its steps.
 run_steps() {
-    ("$1") && return 0
-    local words=()
-    always step "$1 runs to its end" false
+    trap interrupt INT
+    (trap interrupt INT && "$1") && return 0
+    fail "$1 runs to its end"
 }
 
-# run_part NAME: runs the steps of a part. If all of them have passed, `--due` reports the part as passed.
+# fail NAME: reports a mistake in steps.sh as a failed step, whichever steps are selected.
+fail() {
+    local words=()
+    always step "$1" false
+}
+
+# Bash calls this in a subshell. Without it, a mistyped line of steps.sh would drop its check.
+command_not_found_handle() {
+    unset -f command_not_found_handle
+    fail "the command $1 exists"
+}
+
+# Ctrl-C does not reach a step, as `timeout` gives it a process group of its own.
+interrupt() {
+    local job
+    trap '' INT
+    for job in $(jobs -p); do kill -INT "$job" 2>/dev/null; done
+    wait
+    exit 130
+}
+
+# run_part NAME: runs the steps of a part. If all of them have passed at their first try, `--due` reports the part as passed.
 run_part() {
-    local hash change_times checks failed
+    local hash change_times checks failed repeated
+    repeated=$(<"$again")
     change_times=$(part_change_times "$1")
     hash=$(part_hash "$1") || hash=''
     : >"$steps_of_part"
@@ -57,7 +79,7 @@ run_part() {
         END { print checks + 0, failed + 0 }' "$steps_of_part" "$results")
     if [ -z "$hash" ]; then
         return 0
-    elif [ "$failed" -gt 0 ]; then
+    elif [ "$failed" -gt 0 ] || [ "$(<"$again")" != "$repeated" ]; then
         forget_pass "$hash"
     elif [ "$checks" -gt 0 ] && [ ${#words[@]} -eq 0 ] && [ "$(part_change_times "$1")" = "$change_times" ]; then
         remember_pass "$hash" "$checks"
@@ -109,7 +131,8 @@ run_step() {
 attempt() {
     local log=$1 TIMEFORMAT='%R %U %S' user system
     shift
-    { time timeout -k 20 "$limit_s" bash .ci/command "$@" </dev/null >"$log" 2>&1 9>&-; } 2>"$log.time"
+    # In the background, because bash runs no trap during a command in the foreground.
+    { time { timeout -k 20 "$limit_s" bash .ci/command "$@" </dev/null >"$log" 2>&1 9>&- & wait $!; }; } 2>"$log.time"
     status=$?
     read -r real user system <"$log.time"
     cpu=$(awk "BEGIN { print $cpu + $user + $system }")

@@ -5,7 +5,7 @@ system_tests() { # ARGUMENT...: of pytest. A second try of the step repeats only
     local report=${step_cache:?}/report.xml status=0 again=()
     [ ! -f "$report" ] || again=(--last-failed)
     pytest -q -ra --durations=10 -o cache_dir="$step_cache" --junit-xml="$report" "${again[@]}" "$@" || status=$?
-    if [ "$status" -eq 5 ]; then
+    if [ "$status" -eq 5 ] && [[ " $* " == *' -m '* ]]; then # a folder need not have tests with each marker
         echo "no tests selected"
         return 0
     fi

@@ -3,13 +3,14 @@
 import os
 import re
 import shutil
+import signal
 import subprocess
 import time
 
 import pytest
 
 from tests.harness.programs import ROOT, run
-from tests.harness.waiting import LIMIT_S
+from tests.harness.waiting import LIMIT_S, until
 
 FILES = ("source.rs", "script.py", "NOTES.md", "docs/page.md", "spec/prove", "target/release/kraftig", "target/release/kraftig-check")
 TOOLS = ("rustc", "cargo", "cargo-clippy", "rustfmt", "cc", "java", "go", "node", "shellcheck", "dpkg-query", "python", "python3")
@@ -49,9 +50,12 @@ class Clone:
     def due(self):
         return re.findall(r"^(\w+) +due$", self.run("--due").stdout, re.M)
 
-    def run(self, *arguments, is_quiet=True, **variables):
+    def environment(self):
         # Without a wrapper, the gate would start and stop the user's sccache.
-        environment = {"PATH": os.environ["PATH"], "HOME": str(self.cache), "RUSTC_WRAPPER": "env", **variables}
+        return {"PATH": os.environ["PATH"], "HOME": str(self.cache), "RUSTC_WRAPPER": "env"}
+
+    def run(self, *arguments, is_quiet=True, **variables):
+        environment = self.environment() | variables
         result = subprocess.run(["bash", self.path / ".ci/run", *arguments], env=environment, text=True, capture_output=True, timeout=LIMIT_S, check=False)
         assert result.stderr == "" or not is_quiet
         return result
@@ -86,6 +90,35 @@ def test_a_lane_that_ends_early_fails(clone, steps):
     clone.set_steps('lane() { echo "$undefined"; step two true; }', "step one true", steps)
     assert clone.outcomes(is_quiet=False) == ["ok", "FAILED"]
     assert clone.due() == ["gate"]
+
+
+def test_a_mistyped_step_fails(clone):
+    clone.set_steps("stpe one true", "step two true")
+    assert clone.outcomes(is_quiet=False) == ["FAILED", "ok"]
+    assert clone.due() == ["gate"]
+
+
+def test_ctrl_c_ends_the_steps_of_all_lanes(clone):
+    clone.write("target/wait", f"#!/bin/sh\necho $$ >target/$1.new && mv target/$1.new target/$1 && exec sleep {2 * LIMIT_S}\n").chmod(0o755)
+    lanes = [f"{lane}() {{ always step {lane} target/wait {lane}; step 'after {lane}' true; }}" for lane in ("first", "last")]
+    clone.set_parts(gate="\n".join([*lanes, "beside first last"]), other="step other true")
+    command = ["env", "--default-signal=INT", "bash", clone.path / ".ci/run", "--all"]
+    gate = subprocess.Popen(command, env=clone.environment(), stdout=subprocess.PIPE, text=True, start_new_session=True)
+    files = [clone.path / "target" / lane for lane in ("first", "last")]
+    until("both steps run", lambda: all(file.exists() for file in files))
+    os.killpg(gate.pid, signal.SIGINT)
+    assert (gate.communicate(timeout=LIMIT_S)[0], gate.returncode) == ("", 130)
+    until("both steps have ended", lambda: not any(is_running(file.read_text().strip()) for file in files))
+
+
+def is_running(pid):
+    return run("ps", "-o", "state=", "-p", pid, ok=False).stdout.strip() not in ("", "Z")
+
+
+def test_only_markers_may_select_no_test(clone):
+    clone.write("target/venv/bin/pytest", "#!/bin/sh\nexit 5\n").chmod(0o755)
+    clone.set_steps("step markers system_tests tests -m slow", "step names system_tests tests -k renamed")
+    assert re.findall(r"^(\w+) .* CPU  (\w+)$", clone.run().stdout, re.M) == [("FAILED", "names")]
 
 
 CHANGES = {
@@ -221,6 +254,12 @@ def test_a_part_stays_due_unless_all_of_its_steps_pass_with_one_version(clone):
     assert clone.due() == ["fails", "shares", "other", "edits"]
     clone.run("--all")
     assert clone.due() == ["fails", "shares", "edits"]
+
+
+def test_a_part_stays_due_after_a_second_try(clone):
+    clone.set_parts(repeats="step_with_kafka one sh -c '! mkdir \"$step_cache\"'", other="step two true")
+    assert clone.outcomes("--all") == ["ok", "ok"]
+    assert clone.due() == ["repeats"]
 
 
 def test_a_failure_makes_a_part_due_again(clone):
