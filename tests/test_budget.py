@@ -20,13 +20,20 @@ MAX_CRATES_OF_FIRST_BUILD = 224
 MAX_COMPILATIONS = 3  # of a library: for the node, for its unit tests, and with known bugs
 COMPILED_ONCE = ("checker/src/lib.rs", "refinement/replay/src/lib.rs", "refinement/simulate/lib.rs")
 MAX_SEEDS = 10
-OPTIMIZED_IN_GATE = {"kraftig-spec-instrumented", "kraftig-engine", "kraftig-log", "kraftig-log-instrumented", "crc-fast", "crypto-bigint", "sha2"}
+OPT_LEVELS_IN_GATE = {
+    "kraftig-spec-instrumented": "1", "kraftig-engine": "1", "kraftig-log": "1", "kraftig-log-instrumented": "1", "crc-fast": "3", "crypto-bigint": "1", "sha2": "2"}
 STEPS_OF_GATE = (
     r"packages|toolchain|python_packages|python -m tests.harness.minio|tests/kafka/apache/kafka install",
     r"format|scripts|no_warnings .*|server_has_own_features|exit_codes|python spec/prove --(no-papers|papers|link)",
     r"with_clippy cargo test --workspace( --no-run| --no-fail-fast| --test \w+)*( -- --ignored one_known_bug)?",
     r"system_tests tests/(manual|test_budget.py|\w+ -m not slow and not long and .*)",
-    r"(model|known_bug|target/debug/kraftig-simulate) .*")
+    r"(model|known_bug) .*",
+    r"target/debug/kraftig-simulate --cluster( --damage| --tiering| --seeds \d+| --workloads \S+)*")
+IGNORED_TESTS = (  # the reasons of Rust tests, with the files in which a step finds them
+    r'.*"long: bash .ci/run --all optimized"]',
+    r'refinement/tests/cluster/known_bugs.rs:.*"long: the gate runs it"]',
+    r'spec/.*"searches long: bash .ci/run --all liveness"]',
+    r'(spec/src/authorizer/tests.rs|impl/wire/tests/wire/interop.rs):.*: run pytest tests/kafka/apache"]')
 WITHOUT_SEARCH = {"kraft-tla"}  # it validates the engine, whose tests search it
 
 
@@ -35,7 +42,7 @@ class Compilation(NamedTuple):
     source: Path
     features: tuple[str, ...]
     is_test: bool
-    is_optimized: bool
+    opt_level: str
     identity: int  # differs if profile, features or any dependency differ
 
     @property
@@ -62,7 +69,7 @@ def compilations(arguments):
         return hash((own, frozenset(identity(dependency["index"]) for dependency in unit["dependencies"])))
     return {
         Compilation(unit["pkg_id"].rpartition("#")[2], Path(unit["target"]["src_path"]).resolve(), tuple(unit["features"]), unit["mode"] == "test",
-                    unit["profile"]["opt_level"] != "0", identity(index))
+                    unit["profile"]["opt_level"], identity(index))
         for index, unit in enumerate(units) if unit["mode"] not in ("run-custom-build", "doctest")}
 
 
@@ -87,6 +94,13 @@ def test_the_gate_has_only_known_kinds_of_steps(gate):
     assert [command for command in gate if not re.fullmatch("|".join(STEPS_OF_GATE), command)] == []
 
 
+def test_the_gate_hides_no_build_in_a_function_or_variable(gate):
+    names = {command.split()[0] for command in gate}
+    functions = run("bash", "-c", 'for file in "$0"/*.sh; do . "$file"; done; declare -f "$@"', ROOT / ".ci/commands", *names, ok=False).stdout
+    assert set(re.findall(r"\bcargo (\w+)\b(?! --version)", functions)) == {"fmt", "tree"}
+    assert re.findall(r"\w*(?:RUSTFLAGS|CARGO_PROFILE)\w*", (ROOT / ".ci/steps.sh").read_text()) == []
+
+
 def test_the_gate_lints_each_build_and_runs_the_tests_of_readme(gate):
     [lints] = [command.split()[1:] for command in gate if command.startswith("no_warnings")]
     assert lints == [f"target/ci/{name.replace(' ', '-')}.log" for name, command in steps().items() if "--no-run" in command]
@@ -94,7 +108,7 @@ def test_the_gate_lints_each_build_and_runs_the_tests_of_readme(gate):
 
 
 def test_the_gate_optimizes_few_crates(compiled_by_gate):
-    assert {each.name for each in compiled_by_gate if each.is_optimized} == OPTIMIZED_IN_GATE
+    assert {each.name: each.opt_level for each in compiled_by_gate if each.opt_level != "0"} == OPT_LEVELS_IN_GATE
 
 
 def test_the_gate_compiles_our_libraries_few_times(compiled_by_gate):
@@ -159,7 +173,13 @@ def test_a_part_runs_each_long_rust_test():
         assert tomllib.loads(manifest.read_text())["package"]["name"] in built, f"add the package of {file} to the step 'long tests'"
 
 
+def test_each_ignored_rust_test_names_what_runs_it():
+    lines = run("git", "-C", ROOT, "grep", "--untracked", "-F", "#[ignore", "--", "*.rs").stdout.splitlines()
+    assert [line for line in lines if not re.fullmatch("|".join(IGNORED_TESTS), line)] == []
+
+
 def test_a_part_runs_each_system_test():
+    assert [path.name for path in ROOT.glob("tests/test_*.py")] == ["test_budget.py"], "the steps select folders"
     selected = [match.groups() for command in steps("--all").values() if (match := re.fullmatch(r"system_tests (\S+) -m (.*) and kafka", command))]
     for file in (path.relative_to(ROOT) for path in ROOT.glob("tests/*/**/test_*.py") if path.parent.name != "manual"):
         markers = {markers for folder, markers in selected if file.is_relative_to(folder)}
@@ -167,7 +187,8 @@ def test_a_part_runs_each_system_test():
         assert "slow" in markers or "mark.slow" not in (ROOT / file).read_text(), file
 
 
-@pytest.mark.parametrize(("part", "build"), [("models", CHECKER), ("liveness", CHECKER), ("simulation", SIMULATOR), ("damage", SIMULATOR)])
+@pytest.mark.parametrize(("part", "build"), [
+    ("models", CHECKER), ("liveness", CHECKER), ("liveness", "test -p kraftig-spec-instrumented --lib"), ("simulation", SIMULATOR), ("damage", SIMULATOR)])
 def test_due_knows_the_sources_of_the_programs(part, build):
     folders = run("bash", "-c", f'. {ROOT}/.ci/inputs.sh && select_sources {part} && echo "${{paths[@]}}"').stdout.split()
     sources = {each.source.relative_to(ROOT) for each in compilations(build) if each.is_ours}
