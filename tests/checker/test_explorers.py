@@ -12,7 +12,7 @@ from tests.harness.programs import KRAFTIG_CHECK, run
 from tests.harness.waiting import until
 
 STEPS = 2
-# Each model with a short counterexample. Only kraft-tla has no known bugs.
+# Each model with a short counterexample, before which the search reaches a witness. Only kraft-tla has no known bugs.
 MODELS = {
     "quorum": "--mutant grants-twice --epochs 1 --values 0 --crashes 0",
     "quorum-accidents": "--mutant follows-strangers --accident standalone --values 0",
@@ -24,7 +24,7 @@ MODELS = {
     "transaction": "--mutant any-epoch-ends --late 0",
     "client": "--mutant aborted-are-not-listed --records 0 --elections 0 --crashes 0",
     "cleanup": "--mutant joins-without-deletion --writes 1 --with deletions",
-    "repair": "--mutant ignores-lost-end --brokers 2 --writes 0 --with cuts",
+    "repair": "--mutant leads-after-resigning --brokers 2 --min-insync 1 --writes 0 --with cuts,timeouts",
     "tiering": "--mutant unfinished-copy-counts --writes 0 --elections 0 --with failures",
     "moves": "--mutant cancelled-move-stops-cleanly",
     "coordinator": "--mutant continues-after-failed-append --nodes 1 --epochs 1",
