@@ -172,7 +172,7 @@ optimized_searches() {
     step 'model partition' model partition
     step 'a mutant of partitions is found' known_bug partition counts-what-was-sent
     step 'model partition, comparisons' model partition --faults lossy --with comparisons
-    step 'model partition, comparisons and flushes' model partition --brokers 2 --min-insync 1 --faults any --with comparisons,flushes
+    step 'model partition, comparisons and flushes' model partition --brokers 2 --length 2 --min-insync 1 --faults any --with comparisons,flushes
     step 'a mutant of comparisons is found' known_bug partition compares-first-reports
     step 'model broker' model broker --brokers 3
     step 'a mutant of brokers is found' known_bug broker stops-before-others-know

@@ -3,6 +3,8 @@
 use kraftig_spec_instrumented::model::Walk;
 use kraftig_spec_instrumented::model::partition::*;
 use kraftig_spec_instrumented::model::proof::link;
+use kraftig_spec_instrumented::partition::mutant::{Mutant, Mutants};
+use stateright::{Expectation, Model as _};
 
 use super::proof::unused_steps;
 
@@ -33,6 +35,66 @@ fn comparisons_keep_committed_records() {
     let (faults, with) = (Faults::Lossy, Switches::of(&[Switch::Comparisons]));
     let bounds = Bounds { brokers: 2, length: 1, min_isr: 2, faults, with, epochs: None };
     assert_eq!(super::count::<Replicas>(bounds), 2_370);
+}
+
+/// Returns the properties that are violated after these actions, with any of their outcomes.
+fn violated_after(model: &PartitionModel, path: &[Action]) -> Vec<&'static str> {
+    let mut states = vec![model.start_world()];
+    for action in path {
+        let moves = states.iter().flat_map(|state| model.moves(state));
+        states = moves.filter(|it| it.event == *action).map(|it| it.world).collect();
+        assert!(!states.is_empty(), "{action:?} is not possible");
+    }
+    let properties = model.properties().into_iter();
+    properties
+        .filter(|it| it.expectation == Expectation::Always)
+        .filter(|it| !states.iter().all(|state| (it.condition)(model, state)))
+        .map(|it| it.name)
+        .collect()
+}
+
+/// The searches with late reports have logs of one record. But a replica that is no former
+/// candidate wins only if it reports more than the committed record.
+#[test]
+fn a_report_of_an_earlier_epoch_would_lose_a_committed_record() {
+    let learn = |by| Action::Learn { by, before: false };
+    let fetch = |by, brings| Action::Fetch { by, brings: Some(brings) };
+    let kill = |by| Action::Restart { by, keeps: 1, cleanly: false };
+    let path = [
+        // Broker 0 reports two records. Broker 1 has the first.
+        Action::Produce(0),
+        fetch(1, Brings::Records(1)),
+        Action::Produce(0),
+        Action::Fence(0),
+        Action::Fence(1),
+        Action::Fence(2),
+        Action::DelayReport(0),
+        // Broker 2 leads, so broker 0 removes both.
+        Action::Unfence(2),
+        learn(2),
+        learn(0),
+        fetch(0, Brings::Difference),
+        // Broker 1 leads, and commits the first record.
+        Action::Fence(2),
+        learn(1),
+        learn(2),
+        fetch(2, Brings::Records(1)),
+        fetch(2, Brings::Records(0)),
+        Action::Add { by: 1, who: 2 },
+        Action::Alter { by: 1, is_refused: false },
+        // The controller compares the logs.
+        kill(2),
+        kill(1),
+        Action::Report(1),
+        Action::Report(2),
+        Action::LateReport,
+    ];
+    let (faults, with) = (Faults::Kills, Switches::of(&[Switch::LateReports]));
+    let bounds = Bounds { brokers: 3, length: 2, min_isr: 2, faults, with, epochs: None };
+    let model = PartitionModel::new(bounds).unwrap();
+    assert!(violated_after(&model, &path).is_empty());
+    let with_bug = model.with_mutants(Mutants::of(&[Mutant::ReportOutlivesEpoch]));
+    assert!(violated_after(&with_bug, &path).contains(&"NothingCommittedIsGivenUp"));
 }
 
 /// Each path of the model is one of the proof, and these searches need each step of the proof.
