@@ -9,7 +9,7 @@ use kraftig_spec::partition::trace::StoredSegment;
 use kraftig_spec::producer::Producers;
 use kraftig_spec::types::Offset;
 
-use crate::damage::contradicts;
+use crate::damage::{contradicts, has_hole};
 use crate::disk::{self, DiskError};
 use crate::error::LogError;
 use crate::log::Log;
@@ -343,12 +343,27 @@ impl Log {
         Ok(())
     }
 
+    /// Returns the size of the segment at `index` for retention, which deletes an empty segment
+    /// with the next one, whatever its age. One that has lost all its bytes must not pass for
+    /// empty: other replicas have its records, and would adopt the new log start offset. Only the
+    /// manifest knows their age, as the file may be older than they are.
+    pub(crate) fn retained_size(&self, index: usize) -> u32 {
+        let Segment { base, size, .. } = self.segments[index];
+        let has_age = || self.manifest().entry(base).is_some_and(|it| it.largest_timestamp >= 0);
+        match size {
+            0 if has_age() && has_hole(self.holes(), self.segment_offsets(index)) => 1,
+            size => size,
+        }
+    }
+
     fn expired(&self, high_watermark: i64, now: i64) -> Result<usize, DiskError> {
-        let segments = self.segments.iter().enumerate().map(|(index, segment)| {
+        let segments = (0..self.segments.len()).map(|index| {
             let next = self.segments.get(index + 1);
             let end = Offset(next.map_or(self.end, |next| next.base));
-            cleanup::Segment { end, size: segment.size.into(), is_active: next.is_none() }
+            let size = self.retained_size(index).into();
+            cleanup::Segment { end, size, is_active: next.is_none() }
         });
+        let size = segments.clone().map(|segment| segment.size).sum();
         let age_ms = |index: usize| {
             self.newest(&self.segments[index]).map(|newest| now.saturating_sub(newest))
         };
@@ -359,7 +374,7 @@ impl Log {
         } else {
             (self.config.retention_ms, self.config.retention_bytes)
         };
-        Retention { ms, bytes }.expired(segments, self.size(), offsets, age_ms)
+        Retention { ms, bytes }.expired(segments, size, offsets, age_ms)
     }
 
     /// Deletes the segments that end before the log start offset, and the oldest ones that are
@@ -377,14 +392,16 @@ impl Log {
 
     /// Describes the segments for a trace. One whose time cannot be read counts as very old.
     pub fn describe_segments(&self) -> Vec<StoredSegment> {
-        let ends = self.segments.iter().skip(1).map(|next| next.base).chain([self.end]);
-        let describe = |(segment, end): (&Segment, i64)| StoredSegment {
-            base: Offset(segment.base),
-            end: Offset(end),
-            size: segment.size.into(),
-            newest: if segment.size > 0 { self.newest(segment).unwrap_or_default() } else { 0 },
+        let describe = |(index, segment): (usize, &Segment)| {
+            let size = self.retained_size(index).into();
+            StoredSegment {
+                base: Offset(segment.base),
+                end: Offset(self.segment_offsets(index).end),
+                size,
+                newest: if size > 0 { self.newest(segment).unwrap_or_default() } else { 0 },
+            }
         };
-        self.segments.iter().zip(ends).map(describe).collect()
+        self.segments.iter().enumerate().map(describe).collect()
     }
 
     /// Returns the base offset and the largest timestamp of the first segment with records, if that

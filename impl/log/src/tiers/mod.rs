@@ -69,7 +69,7 @@ impl Log {
                 let run = runs.iter().find(|run| run.offsets.end > self.start);
                 run.map_or(0, |run| run.bytes.end - run.bytes.start)
             }
-            _ => segment.size,
+            _ => self.retained_size(index),
         };
         Ok(LocalSegment {
             base: Offset(offsets.start),

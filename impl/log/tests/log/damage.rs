@@ -332,6 +332,44 @@ fn a_segment_expires_only_with_the_records_of_its_holes() {
 }
 
 #[test]
+fn a_lost_segment_does_not_expire_with_an_older_one_after_it() {
+    for is_removed in [true, false] {
+        let segment_bytes = 10 * batch_size() as u32;
+        let replica = Replica::new(LogConfig { segment_bytes, retention_ms: 1000, ..small() });
+        let mut log = replica.create();
+        log.restart_at(START, 0).unwrap();
+        for offset in START..END {
+            let timestamp = if offset < SECOND { 9000 } else { 5000 };
+            log.append(&batch(offset, 1, 1, timestamp), 0).unwrap();
+        }
+        log.close(0).unwrap();
+        let path = file(&replica, START, "log");
+        if is_removed { fs::remove_file(path) } else { fs::write(path, []) }.unwrap();
+
+        let (mut log, _) = replica.open(CLEAN);
+        assert_eq!(holes(&log), [(START, SECOND)]);
+        assert_eq!(log.delete_expired(END, 10_000).unwrap(), 0);
+        // Trace replay and tiered storage apply the same rule to these descriptions.
+        let (traced, local) = (log.describe_segments()[0], log.local_segments(0).unwrap()[0]);
+        assert_eq!([(traced.size, traced.newest), (local.size, local.newest_ms)], [(1, 9000); 2]);
+        assert_eq!(log.delete_expired(END, 10_001).unwrap(), 4);
+    }
+}
+
+#[test]
+fn a_lost_segment_of_unknown_age_does_not_expire_by_the_time_of_its_file() {
+    let replica = closed();
+    let last = END / 10 * 10;
+    let emptied = fs::File::create(file(&replica, last, "log")).unwrap();
+    let (mut log, _) = replica.open(CLEAN);
+    log.skip_lost_end(0).unwrap();
+    emptied.set_modified(std::time::UNIX_EPOCH).unwrap();
+    assert_eq!(holes(&log), [(last, END)]);
+    log.delete_expired(END, 5000 + last + replica.config.retention_ms).unwrap();
+    assert_eq!(log.start_offset(), last);
+}
+
+#[test]
 fn each_timestamp_of_a_time_index_is_compared_with_the_batches() {
     const ENTRY_BYTES: usize = 12;
     let original = closed();
