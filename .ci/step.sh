@@ -134,7 +134,7 @@ attempt() {
     # In the background, because bash runs no trap during a command in the foreground.
     { time { timeout -k 20 "$limit_s" bash .ci/command "$@" </dev/null >"$log" 2>&1 9>&- & wait $!; }; } 2>"$log.time"
     status=$?
-    read -r real user system <"$log.time"
+    read -r real user system < <(tail -n 1 "$log.time") # after bash's report of a killed step
     cpu=$(awk "BEGIN { print $cpu + $user + $system }")
     read -r ok bad < <(sed -nE 's/^test result: .* ([0-9]+) passed; ([0-9]+) failed.*/\1 \2/p; s/^([0-9]+) passed, ([0-9]+) failed$/\1 \2/p' "$log" |
         awk '{ ok += $1; bad += $2 } END { print ok + 0, bad + 0 }')
