@@ -39,7 +39,7 @@ select_sources() {
     programs=()
     case $1 in
         models | liveness) paths=("${checker[@]}") ;;
-        simulation | histories | damage | coverage) paths=("${checker[@]}" impl refinement) ;;
+        simulation | histories | damage | stores | coverage) paths=("${checker[@]}" impl refinement) ;;
         *)
             paths=(.)
             [ "$1" = gate ] || exclude_unread_pages '*.rs' '*.py'

@@ -6,7 +6,7 @@
 
 # shellcheck disable=SC2034 # .ci/run goes through them
 parts=( # each is a function part_NAME
-    gate optimized code libraries compatibility operations packages proofs models liveness simulation histories damage coverage
+    gate optimized code libraries compatibility operations packages proofs checker models liveness simulation histories damage stores coverage
     clients quorum faults directories kafka mixed-4.2 tiering load
 )
 
@@ -259,11 +259,10 @@ part_packages() { # these have builds of their own
 }
 
 part_proofs() {
-    needs
-    simulator
+    always step 'system packages' packages
+    beside downloads checker
     step 'proofs need every rule' python spec/prove --planted
     step 'the models follow the proofs, larger' python spec/prove --link --all
-    system_steps slow checker
     step 'the quorum in TLA+' python spec/tla/compare_quorum
     step 'the quorum in TLA+ can differ' comparison_in_tla_can_fail
     step 'shares of a sample' shares
@@ -272,6 +271,12 @@ part_proofs() {
     step 'crosscheck of partitions' partition_crosscheck
     step 'crosscheck of brokers' broker_crosscheck
     step 'crosscheck of the lifecycle' lifecycle_crosscheck
+}
+
+part_checker() {
+    needs
+    simulator
+    system_steps slow checker
 }
 
 part_models() {
@@ -399,6 +404,10 @@ part_histories() { # each known bug that they miss takes 100 seeds
 part_damage() {
     simulator
     step 'simulation of 3000 clusters with damage' "$KRAFTIG_SIMULATE" --cluster --damage --seeds 3000 --keep-going
+}
+
+part_stores() {
+    simulator
     step 'simulation of 1000 clusters with tiering' "$KRAFTIG_SIMULATE" --cluster --tiering --seeds 1000 --keep-going
 }
 
