@@ -33,13 +33,18 @@ fn batch_size() -> usize {
 
 /// Returns an open log with ten batches in each complete segment.
 fn filled() -> (Replica, Log) {
+    filled_at(|offset| 5000 + offset)
+}
+
+/// Like [`filled`], with this timestamp for each offset.
+fn filled_at(timestamp: fn(i64) -> i64) -> (Replica, Log) {
     let segment_bytes = 10 * batch_size() as u32;
     let replica = Replica::new(LogConfig { segment_bytes, retention_ms: 1000, ..small() });
     let mut log = replica.create();
     log.restart_at(START, 0).unwrap();
     for offset in START..END {
         let epoch = if offset < NEXT_EPOCH { 1 } else { 4 };
-        log.append(&batch(offset, 1, epoch, 5000 + offset), 0).unwrap();
+        log.append(&batch(offset, 1, epoch, timestamp(offset)), 0).unwrap();
     }
     (replica, log)
 }
@@ -334,14 +339,7 @@ fn a_segment_expires_only_with_the_records_of_its_holes() {
 #[test]
 fn a_lost_segment_does_not_expire_with_an_older_one_after_it() {
     for is_removed in [true, false] {
-        let segment_bytes = 10 * batch_size() as u32;
-        let replica = Replica::new(LogConfig { segment_bytes, retention_ms: 1000, ..small() });
-        let mut log = replica.create();
-        log.restart_at(START, 0).unwrap();
-        for offset in START..END {
-            let timestamp = if offset < SECOND { 9000 } else { 5000 };
-            log.append(&batch(offset, 1, 1, timestamp), 0).unwrap();
-        }
+        let (replica, log) = filled_at(|offset| if offset < SECOND { 9000 } else { 5000 });
         log.close(0).unwrap();
         let path = file(&replica, START, "log");
         if is_removed { fs::remove_file(path) } else { fs::write(path, []) }.unwrap();
