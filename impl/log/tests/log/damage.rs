@@ -367,6 +367,22 @@ fn a_lost_segment_of_unknown_age_does_not_expire_by_the_time_of_its_file() {
     assert_eq!(log.start_offset(), last);
 }
 
+/// An expected failure: see `docs/guarantees.md`.
+#[test]
+#[should_panic = "records were deleted before they expired"]
+fn a_lost_segment_of_unknown_age_does_not_expire_with_an_older_one_after_it() {
+    let last = END / 10 * 10;
+    let (replica, log) = filled_at(|offset| if offset < END / 10 * 10 { 5000 } else { 9000 });
+    log.close(0).unwrap();
+    fs::write(file(&replica, last, "log"), []).unwrap();
+    let (mut log, _) = replica.open(CLEAN);
+    log.skip_lost_end(0).unwrap();
+    log.append(&batch(END, 1, 4, 5000), 0).unwrap();
+    assert_eq!(holes(&log), [(last, END)]);
+    log.delete_expired(END + 1, 10_000).unwrap();
+    assert!(log.start_offset() <= last, "records were deleted before they expired");
+}
+
 #[test]
 fn each_timestamp_of_a_time_index_is_compared_with_the_batches() {
     const ENTRY_BYTES: usize = 12;
