@@ -126,7 +126,9 @@ impl Messages {
             Answer::Fetch(FetchAnswer { records: Some(read), .. }) => *read,
             _ => ReadFrom { offset: Offset::ZERO, end: Offset::ZERO },
         };
-        let log = log.iter().filter(|entry| entry.end > read.offset && entry.end <= read.end);
+        let log = log[log.partition_point(|entry| entry.end <= read.offset)..]
+            .iter()
+            .take_while(|entry| entry.end <= read.end);
         let given = SentResponse { response: response.clone(), log: log.cloned().collect() };
         self.given.entry((sender(request), by, as_sent(request))).or_default().push(given);
     }

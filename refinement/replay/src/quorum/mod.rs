@@ -11,6 +11,8 @@
 
 #[doc(hidden)]
 pub mod before;
+#[doc(hidden)]
+pub mod excerpt;
 mod messages;
 mod node;
 
@@ -29,6 +31,7 @@ pub use node::parse_line;
 
 use crate::{Deviation, ReplayError, Trace};
 use disk::{Content, Disk};
+use excerpt::Excerpt;
 use messages::Messages;
 use node::Node;
 pub(crate) use node::RULES;
@@ -174,6 +177,8 @@ fn first_known(mut voters: impl Iterator<Item = VoterSet>) -> Option<VoterSet> {
 struct Shared {
     /// All entries that were ever committed. They must survive every crash.
     committed: Vec<Entry<Content>>,
+    /// The indices of those that name a leader.
+    epoch_starts: Vec<usize>,
     /// The committed sets of voters.
     voters: Vec<VotersAt>,
     /// The messages, or `None` if there are only traces of one node and messages are not checked.
@@ -181,6 +186,21 @@ struct Shared {
 }
 
 impl Shared {
+    /// Adds the entries of a log that are committed up to `to`. Returns whether they equal those
+    /// that other nodes have committed. The first `agreed` entries are known to.
+    fn commit(&mut self, log: &[Entry<Content>], agreed: usize, to: Offset) -> bool {
+        let before = self.committed.len();
+        if log.get(agreed).is_none_or(|next| next.end > to) {
+            return true;
+        }
+        let mut later = self.committed.split_off(agreed);
+        let is_same = properties::commit(&mut later, &log[agreed..], to);
+        self.committed.append(&mut later);
+        let new = before..self.committed.len();
+        self.epoch_starts.extend(new.filter(|index| self.committed[*index].leader.is_some()));
+        is_same
+    }
+
     /// Adds the sets of voters that are committed up to `to`. Returns whether they equal those that
     /// other nodes committed at the same offsets, and each differs from the previous one by at most
     /// one voter.
@@ -225,9 +245,14 @@ fn check_invariants(nodes: &[&Node], shared: &Shared, all: bool) -> Result<(), D
     // Observers do not count for a majority. Their responses show that their logs match the
     // leader's.
     let voting = nodes.iter().filter(|node| node.may_vote());
-    let views: Vec<NodeView<'_, Content>> = voting.filter_map(|node| node.view()).collect();
+    let tails = voting.clone().map(|node| node.tail(&shared.committed));
+    let excerpt = Excerpt::new(shared.committed.len(), &shared.epoch_starts, tails);
+    let whole: Vec<_> = voting.filter_map(|node| node.view()).collect();
+    let logs: Vec<_> = whole.iter().map(|view| excerpt.of(view.log)).collect();
+    let views: Vec<_> =
+        whole.into_iter().zip(&logs).map(|(view, log)| NodeView { log, ..view }).collect();
     let voters = shared.committing(nodes);
-    let found = properties::violations(&voters, &views, &shared.committed);
+    let found = properties::violations(&voters, &views, &excerpt.of(&shared.committed));
     let alone = voters.iter().all(|voters| voters.len() == 1);
     let violations = if all || alone { found } else { found & !Property::Durability.bit() };
     broken(violations)

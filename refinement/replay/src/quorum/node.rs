@@ -1,9 +1,10 @@
 //! A node: compares its trace with the model, and tracks the expected state of its disk.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
-use kraftig_spec::quorum::properties::{self, NodeView, Property};
+use kraftig_spec::quorum::properties::{self, Entry, NodeView, Property};
 use kraftig_spec::quorum::trace::{Expired, Stored, TraceRecord};
 use kraftig_spec::quorum::{
     Config, Effect, ElectionState, Event, Loss, Request, Restored, State, Timer, VoterSet,
@@ -53,6 +54,8 @@ struct Running {
     /// What the node has found at its start, until the next line.
     restored: Option<Restored>,
     disk: Disk,
+    /// A number of entries at the start of the log that equal the committed ones.
+    agreed: Cell<usize>,
     /// The previous state of the disk, because a crash may prevent the last effect.
     before: Option<Before>,
     /// The effects of the step that are not in the trace yet.
@@ -134,6 +137,11 @@ impl Node {
     pub(super) fn voters_after(&self, end: Offset) -> Option<&VoterSet> {
         let named = &self.running.as_ref()?.disk.voters;
         named.iter().find(|named| named.end > end).map(|named| &named.voters)
+    }
+
+    /// Returns the indices of its entries after the common prefix with the committed ones.
+    pub(super) fn tail(&self, committed: &[Entry<Content>]) -> Range<usize> {
+        self.running.as_ref().map_or(0..0, |it| it.common_prefix(committed)..it.disk.log.len())
     }
 
     pub(super) fn view(&self) -> Option<NodeView<'_, Content>> {
@@ -293,6 +301,7 @@ impl Node {
             state,
             restored: Some(restored),
             disk,
+            agreed: Cell::new(0),
             before: None,
             expected: effects.into(),
             timers: BTreeMap::new(),
@@ -317,6 +326,14 @@ impl Node {
 }
 
 impl Running {
+    /// Returns the number of entries with which both the log and the committed ones begin.
+    fn common_prefix(&self, committed: &[Entry<Content>]) -> usize {
+        let known = self.agreed.get();
+        let later = self.disk.log[known..].iter().zip(&committed[known..]);
+        self.agreed.set(known + later.take_while(|(own, other)| own == other).count());
+        self.agreed.get()
+    }
+
     /// Repeats the start, of which the trace now says that the disk has lost something.
     fn start_after(&mut self, restored: Option<Restored>, loss: Loss) -> Result<(), Deviation> {
         let restored = restored.ok_or_else(|| WellFormed.broken("a loss follows no start"))?;
@@ -485,13 +502,15 @@ impl Running {
             }
             Effect::Flush => self.is_flush_pending = true,
             Effect::AdvanceHighWatermark { to } => {
-                let agrees = properties::commit(&mut shared.committed, &self.disk.log, *to);
+                let agrees =
+                    shared.commit(&self.disk.log, self.common_prefix(&shared.committed), *to);
                 if !agrees || !shared.commit_voters(&self.disk.voters, *to) {
                     broken(Property::CommittedImmutable.bit())?;
                 }
             }
             Effect::Truncate { to }
             | Effect::ReplaceLog { snapshot: SnapshotId { end: to, .. } } => {
+                self.agreed.set(0);
                 let log = &self.disk.log;
                 let keeps = properties::truncation_keeps_committed(log, *to, &shared.committed);
                 if !keeps {

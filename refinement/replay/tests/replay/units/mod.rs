@@ -9,6 +9,7 @@ mod coordinator_timers;
 mod partition_history;
 mod partition_replica;
 mod quorum_before;
+mod quorum_excerpt;
 mod repair;
 mod settings_brokers;
 mod share_leaders;
