@@ -161,6 +161,7 @@ optimized_long_tests() {
 optimized_searches() {
     step 'nothing else in the server' nothing_else_in_server
     step 'model quorum 3 2 1' quorum_model 3 2 1
+    step 'model quorum, a late message' quorum_model 3 1 1 --in-flight 1
     step 'a mutant is found' known_bug quorum grants-twice
     local accident
     for accident in none blank standalone other-voters damaged lost-vote restored; do
@@ -178,7 +179,7 @@ optimized_searches() {
     step 'a mutant of brokers is found' known_bug broker stops-before-others-know
     step 'model lifecycle' model lifecycle
     step 'model lifecycle, self-fencing' model lifecycle --with self-fencing,contradictions
-    step 'model lifecycle, as in real runs' model lifecycle --brokers 1 --with offline,delays,other-partitions
+    step 'model lifecycle, as in real runs' model lifecycle --brokers 1 --with offline
     step 'mutants of the lifecycle' mutants lifecycle
     step 'model coordinator' model coordinator
     step 'mutants of coordinators' mutants coordinator
@@ -282,7 +283,8 @@ part_checker() {
 part_models() {
     checker
     local bounds
-    for bounds in '3 2 2' '3 4 0' '4 1 1' '3 2 1 --snapshots' \
+    for bounds in '3 2 2' '3 4 0' '4 1 1' '3 2 1 --snapshots' '3 2 0 --in-flight 1' '2 3 0 --in-flight 1' \
+        '2 1 1 --voters 2 --adds 1 --removes 1 --in-flight 1' '2 2 0 --voters 2 --removes 1 --in-flight 1' '2 2 0 --voters 2 --recovers --in-flight 1' \
         '3 1 1 --voters 2 --adds 1 --removes 1' '3 2 0 --voters 3 --removes 1' '3 1 1 --voters 3 --wipes 1' '3 1 1 --upgrade' \
         '3 2 0 --voters 3 --recovers --wipes 1 --adds 1' '3 2 0 --voters 2 --recovers --adds 1'; do
         # shellcheck disable=SC2086
@@ -315,7 +317,7 @@ part_models() {
     step 'model broker, one id twice' model broker --with rival,late,unregister
     step 'model broker, five' model broker --brokers 5
     step 'model lifecycle, self-fencing, three faults' model lifecycle --brokers 1 --faults 3 --with self-fencing,contradictions
-    step 'model lifecycle, as in real runs, two brokers' model lifecycle --starts 0 --with offline,delays,other-partitions
+    step 'model lifecycle, as in real runs, two brokers' model lifecycle --starts 0 --with offline
     step 'model lifecycle, three brokers' model lifecycle --brokers 3
     step 'model lifecycle, five brokers' model lifecycle --brokers 5 --starts 0 --faults 0
     step 'model client, two elections' model client --elections 2 --crashes 0

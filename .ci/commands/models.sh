@@ -48,6 +48,7 @@ exit_codes() { # for a vacuous search, a partial one, and invalid arguments
     }
     "$KRAFTIG_CHECK" list
     expect 4 check quorum --epochs 0
+    expect 4 check quorum --nodes 1 --epochs 0
     expect 3 check quorum --max-depth 5
     expect 2 check quorum --nodes pear
     expect 2 check no-such-model
@@ -190,7 +191,7 @@ crosscheck() {
     python3 - "$(tail -n 1 "$out")" <<'PY'
 import json, sys
 v = json.loads(sys.argv[1])
-differ = sum(row["only_here"] + row["only_rpc"] > 0 for row in v["rows"])
+differ = sum((row["only_here"], row["only_rpc"]) != (row.get("known_gap", 0), 0) for row in v["rows"])
 print(f"{len(v['rows']) - differ} passed, {differ} failed")
 PY
 }
@@ -212,7 +213,7 @@ lifecycle_crosscheck() { # the reduced form covers the full model
 
 crosscheck_can_fail() { # a late fetch decreases a follower's acknowledged offset, which only networks with late messages reveal
     fails 1 "$KRAFTIG_CHECK" crosscheck quorum --rows quick --mutant ends-overwritten --threads 2
-    found '^2 2 1 +1 +set .* 2,279 ' <"$output"
+    found '^2 2 1 +1 +in flight 1 .* 2,279 ' <"$output"
     fails 1 "$KRAFTIG_CHECK" crosscheck quorum --rows quick --mutant empty-log-has-no-epoch --threads 2
     echo "3 passed, 0 failed"
 }

@@ -195,6 +195,8 @@ pub struct Position {
     pub(crate) violated: Vec<&'static str>,
     /// The number of faults in the step.
     pub(crate) faults: u8,
+    /// The number of the model's steps in it. A walk along a real run takes many at once.
+    pub(crate) length: usize,
     step: Box<dyn AnyStep>,
 }
 
@@ -218,7 +220,7 @@ impl Position {
                 .extend(properties.filter(|it| !(it.condition)(&model, &state)).map(|it| it.name));
         }
         let step = Box::new(Step { model, origin, world: Rc::new(world), state });
-        Self { fingerprint: hasher.finish(), violated, faults: 0, step }
+        Self { fingerprint: hasher.finish(), violated, faults: 0, length: 1, step }
     }
 
     /// Returns the result of each possible step. As in a search, there are none after a violation.

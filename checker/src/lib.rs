@@ -60,6 +60,7 @@ const EXAMPLES: &str = "Examples:
   kraftig-check verify
   kraftig-check list
   kraftig-check check quorum --nodes 3 --epochs 2 --values 1
+  kraftig-check check quorum --epochs 1 --in-flight 1
   kraftig-check check quorum --nodes 3 --voters 2 --adds 1 --removes 1 --epochs 1 --values 1
   kraftig-check check quorum --mutant grants-twice --epochs 1 --values 0 --html report.html
   kraftig-check check kraft-tla --servers 3 --elections 2 --symmetry
@@ -84,7 +85,13 @@ equal), 1 violated (refused, differs), 2 usage, 3 partial, 4 vacuous.";
 /// Runs the command in the arguments of the process.
 pub fn run() -> ExitCode {
     let arguments = arguments::model_first(&Cli::command(), std::env::args_os().collect());
-    let status = Cli::parse_from(arguments).command.run().unwrap_or_else(|message| {
+    let status = match &arguments[..] {
+        [_, command, model, ..] if command == "check" && model == "all" => {
+            Err("`check` takes one model; `kraftig-check verify --all` checks all".to_owned())
+        }
+        _ => Cli::parse_from(arguments).command.run(),
+    };
+    let status = status.unwrap_or_else(|message| {
         let _ = writeln!(std::io::stderr(), "kraftig-check: {message}");
         2
     });

@@ -32,9 +32,9 @@ impl PreVotes {
     /// unknown.
     pub(crate) fn alone(before: &PathStep, step: &mut (PathStep, Drawing)) {
         Self::default().step(before, step);
-        let (step, _) = step;
+        let (step, drawing) = step;
         if let Some((from, to)) = step.message
-            && step.action.contains(ARRIVES)
+            && is_decisive(step, drawing)
             && has_enough(before, to)
         {
             step.action = step.action.replace(&format!(" -> {}{ARRIVES}", from + 1), ARRIVES);
@@ -52,7 +52,7 @@ impl PreVotes {
         {
             step.action = step.action.replace(RESPONSE_LOST, ", answer on its way");
             self.granted.insert(from, to);
-        } else if step.action.contains(ARRIVES)
+        } else if is_decisive(step, drawing)
             && has_enough(before, to)
             && let Some(voter) = self.granted.remove(&to)
         {
@@ -65,6 +65,11 @@ impl PreVotes {
             }
         }
     }
+}
+
+/// A response that was held back has its fields, and names its real sender.
+fn is_decisive(step: &PathStep, drawing: &Drawing) -> bool {
+    step.action.contains(ARRIVES) && drawing.content.is_empty()
 }
 
 fn has_enough(step: &PathStep, lane: usize) -> bool {

@@ -72,6 +72,12 @@ def drawn_actions(browser):
     return browser.select(".diagram .step", "e.ariaLabel")[1:]
 
 
+def assert_drawn(browser, choices):
+    """Choices with the same action have their differences in brackets."""
+    for action, choice in zip(drawn_actions(browser), choices, strict=True):
+        assert choice == action or choice.startswith(f"{action} [")
+
+
 def check_network(browser, url):
     """Checks that all resources come from the explorer itself, and that no script fails."""
     assert [name for name in browser.resources() if not name.startswith((url, "data:"))] == []
@@ -98,7 +104,7 @@ def our_steps(browser):
         taken.append(browser.select(".next td a")[0])
         browser.click(".next td a")
         at_step(browser, step)
-        assert drawn_actions(browser) == taken
+        assert_drawn(browser, taken)
         diagram, choices = (browser.select(part, "e.getBoundingClientRect().toJSON()")[0] for part in (".sequence", ".next"))
         assert diagram["right"] <= choices["left"] and diagram["top"] == choices["top"], "the diagram is not beside the choices"
     browser.click('.diagram [data-step="1"]')
@@ -170,7 +176,7 @@ def stateright_steps(browser):
         taken.append(shown("steps", lambda: browser.select(NEXT))[0])
         browser.click(NEXT)
         assert shown("the path", lambda: len(path := browser.select(PATH)) == step + 2 and path)[1:] == taken
-        assert drawn_actions(browser) == taken[1:]
+        assert_drawn(browser, taken[1:])
         state = shown("the state", lambda: browser.select(STATE)[0])
         assert "{" not in state and "Packed" not in state, "a state is not readable"
         assert step == 0 or "→" in state or "no visible change" in state, "a step shows no change"

@@ -1,6 +1,7 @@
 """`kraftig-check verify`: the models, a run of real nodes, and the verdict about both."""
 
 import json
+import re
 import shutil
 import signal
 import subprocess
@@ -13,18 +14,20 @@ from tests.checker.browser import Browser
 from tests.checker.texts import check_contrast
 from tests.harness.assertions import has
 from tests.harness.cleanup import kill_at_end
-from tests.harness.programs import KRAFTIG, KRAFTIG_CHECK, run
+from tests.harness.programs import KRAFTIG, KRAFTIG_CHECK, ROOT, run
 from tests.harness.waiting import LIMIT_S, until
 
 # With one node, the list of searches ends long before this time.
 ONE_NODE = ("--nodes", "1", "--time", "1h")
+MAX_LINES = 30
 
 # The rows that a clean verdict requires.
 REQUIRED = {
     *((model, check, "complete") for model in ("quorum", "lifecycle") for check in ("safety", "liveness")),
     *((model, "known bug", "found") for model in ("quorum", "lifecycle")),
+    ("quorum", "by Stateright", "complete"),
     ("server", "run", "complete"),
-    *(("server", check, "accepted") for check in ("replay", "quorum path", "lifecycle path")),
+    *(("server", check, "accepted") for check in ("replay", "proof path", "quorum path", "lifecycle path")),
 }
 
 
@@ -57,7 +60,10 @@ def parsed(status, result):
     assert result.returncode == status, result.stdout + result.stderr
     text, _, line = result.stdout.rstrip().rpartition("\n")
     report = json.loads(line)
-    assert text.rstrip().endswith(f"verdict      {report['verdict']}: {report['why']}")
+    table, *conclusion = text.rstrip().rsplit("\n", 3)
+    assert table.endswith(f"verdict      {report['verdict']}: {report['why']}")
+    assert [line.split()[0] for line in conclusion] == ["searched", "ran", "connected"]
+    assert status != 0 or "the run is a path" in conclusion[-1]
     return text, report
 
 
@@ -87,9 +93,12 @@ def test_one_node(tmp_path):
     page, traces = tmp_path / "verify.html", tmp_path / "traces"
     text, report = verify_clean("--nodes", 1, "--html", page, "--traces", traces)
     assert results(report) >= REQUIRED
-    has(text, "grants-twice: ElectionSafety is violated", "kinds of actions", "--all checks them", str(traces))
+    has(text, "grants-twice", "--all checks them", str(traces))
+    assert len(text.splitlines()) <= MAX_LINES
     paths = "\n".join(f"{row['result']}: {row['details']}" for row in report["rows"] if row["check"].endswith("path"))
-    has(paths, "--network bag", "--with offline,delays,other-partitions", "not mapped: creation of the partition", "note: partitions count only")
+    has(paths, "--in-flight", "--with offline", "kinds of actions", "not mapped: probe")
+    # After its crash the only replica is elected uncleanly, which has no mapping. Three nodes must have a return to the ISR.
+    has(paths, "note: numbers-0 does not fit the model", "note: leaders and ISRs are not checked")
     assert processes_in(traces) == []
     run(KRAFTIG_CHECK, "replay", traces)
 
@@ -110,11 +119,29 @@ def test_one_node(tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize("nodes", [1, 3, 5])
 def test_clean(temporary, nodes):
-    _, report = verify_clean("--nodes", nodes, seconds=60)
+    text, report = verify_clean("--nodes", nodes, seconds=120)
+    assert len(text.splitlines()) <= MAX_LINES
+    assert nodes == 1 or "a failover with a value, late messages with 3 voters" in text
     assert results(report) >= REQUIRED
     complete = "\n".join(row.get("command", "") for row in report["rows"] if row["result"] == "complete")
-    has(complete, f"check quorum --nodes {nodes} ", f"check lifecycle --brokers {nodes} ", "--network bag", "--with offline,delays,other-partitions")
+    has(complete, f"check quorum --nodes {nodes} ", f"check lifecycle --brokers {nodes} ", "--with offline")
     assert (report["traces"], list(temporary.iterdir()), processes_in(temporary)) == (None, [], [])
+
+
+@pytest.mark.slow
+def test_the_manual_lists_the_known_bugs_that_the_required_searches_miss():
+    plan = (ROOT / "checker" / "src" / "commands" / "verify" / "plan.rs").read_text().split("const REQUIRED")[1].split("];")[0]
+    commands = [line for first, last, line in re.findall(r'(\d)\.\.=(\d),\s+"(check quorum [^"]*)"', plan) if int(first) <= 3 <= int(last)]
+    table = (ROOT / "docs" / "reference" / "known-bugs.md").read_text().split("<!-- Known bugs: quorum -->")[1].strip().split("\n\n")[0]
+    bugs = dict(re.findall(r"^\| `(\S+)` \| `(.*?)`", table, re.M))
+
+    def is_found(bug):
+        """As in `verify` without --mutant, the rules of the proof are checked. The bounds most like those of the bug's table come first."""
+        similar = sorted(commands, key=lambda line: len(set(re.findall(r"--\S+", line)) ^ set(re.findall(r"--\S+", bugs[bug]))))
+        return any(run(KRAFTIG_CHECK, *line.split(), "--rules", "--mutant", bug, ok=False, limit=3600).returncode == 1 for line in similar)
+    missed = {bug for bug in bugs if not is_found(bug)}
+    found, known, listed = re.search(r"find (\d+) of the quorum's (\d+)(.*?)\n\n", (ROOT / "docs" / "checking" / "checker.md").read_text(), re.S).groups()
+    assert (missed, len(bugs) - len(missed), len(bugs)) == (set(re.findall(r"`(\S+)`", listed)), int(found), int(known))
 
 
 @pytest.mark.slow
@@ -163,7 +190,7 @@ def test_no_process_remains(tmp_path, temporary, number):
     until("the processes have ended", lambda: not processes_in(temporary))
     if number != signal.SIGKILL:
         assert process.returncode == 3
-        has(output.splitlines()[-1], "partial: interrupted by Ctrl-C")
+        has(output.splitlines()[-4], "partial: interrupted by Ctrl-C")
         assert list(temporary.iterdir()) == []
 
 

@@ -3,13 +3,16 @@
 The files get other ports and directories. Except for the first ones, each command is taken from a message of the program.
 """
 
+import json
 import re
 import shlex
+
+import pytest
 
 from tests.harness.assertions import eq, has, one_line
 from tests.harness.node import Node
 from tests.harness.ports import free_ports
-from tests.harness.programs import KRAFTIG, ROOT, run
+from tests.harness.programs import KRAFTIG, KRAFTIG_CHECK, ROOT, run
 from tests.harness.voters import change_voters
 from tests.harness.waiting import until
 
@@ -17,10 +20,10 @@ CONFIGS = ROOT / "config" / "cluster"
 
 
 class Example:
-    """The nodes of config/cluster, by file name."""
+    """The nodes of config/cluster, by file name. With further settings, they also write traces."""
 
-    def __init__(self, base):
-        self.base = base
+    def __init__(self, base, settings=""):
+        self.base, self.settings = base, settings
         self.ports = dict(zip(("9192", "9193", "9194", "9195", "9196"), map(str, free_ports(5))))
         self.nodes = {file.stem: self.node(file.stem, file.read_text()) for file in sorted(CONFIGS.glob("*.properties"))}
 
@@ -28,7 +31,8 @@ class Example:
         port = int(self.ports[re.search(r"^listeners=.*:(\d+)$", text, re.M)[1]])
         node = Node("kraftig", self.base / name, ports=(port, port))
         text = re.sub(r"\b919[2-6]\b", lambda found: self.ports[found[0]], text)
-        node.file.write_text(text.replace("/tmp/kraftig-cluster", str(self.base / "data")))
+        node.file.write_text(text.replace("/tmp/kraftig-cluster", str(self.base / "data")) + self.settings)
+        node.traced = bool(self.settings)
         return node
 
     def controllers(self):
@@ -122,3 +126,23 @@ def test_static_voters_of_an_earlier_release(tmp_path, step):
         step("upgrade to dynamic voters", upgrade_voters, example)
         step("one more controller", one_more, example)
         step("stop", example.stop)
+
+
+@pytest.mark.parametrize("batches", [300, pytest.param(10_000, marks=pytest.mark.long)])
+def test_the_run_is_a_path_of_the_proof(tmp_path, batches):
+    """A leader without work appends a batch every few milliseconds, and the new controller begins with a snapshot."""
+    example = Example(tmp_path, f"metadata.max.idle.interval.ms={1 + 6000 // batches}\nmetadata.log.max.record.bytes.between.snapshots={batches * 20}\n")
+    started(example)
+    until("the voters have snapshots", lambda: all(list(tmp_path.glob(f"data/controller-{i}/*/*[1-9]*.checkpoint")) for i in (1, 2, 3)))
+    one_more(example)
+    status = (KRAFTIG, "metadata-quorum", "--bootstrap-controller", example.controllers(), "describe", "--status", "--json")
+    # Only the first batches have several records.
+    until("the log is long", lambda: json.loads(run(*status, ok=False).stdout or "{}").get("highWatermark", 0) > batches + 50, limit=1800)
+    example.stop()
+
+    result = run(KRAFTIG_CHECK, "replay", "--require-paths", "--json", *tmp_path.glob("*/trace-*"), ok=False, limit=1800)
+    report = json.loads(result.stdout.splitlines()[-1])
+    eq((result.returncode, report["verdict"]), (0, "accepted"), f"the verdict ({report.get('why')})")
+    proof = report["models"]["proof"]
+    notes = dict(note.split(": ") for note in proof["notes"])
+    assert proof["kinds"]["change the voters"] >= 1 and int(notes["loaded snapshots"]) >= 1 and int(notes["batches"]) >= batches, proof

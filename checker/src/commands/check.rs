@@ -123,7 +123,7 @@ pub(super) fn run(selection: &Selection<CheckArgs>) -> Status {
     let mut report = match (args.swarm.clone(), args.engine) {
         (Some(seeds), _) => sample(&Arc::from(model), correct.as_ref(), args, seeds, &limits)?,
         (None, Engine::Kraftig) => search(&subject, &*model, correct.as_ref(), &limits)?,
-        (None, Engine::Stateright) => search_with_stateright(model, &limits)?,
+        (None, Engine::Stateright) => search_with_stateright(model, &limits)?.0,
     };
     report.verdict = report.verdict.without(&subject.left_out);
     for (name, meaning) in properties {
@@ -257,7 +257,11 @@ fn sample(
 }
 
 /// Runs Stateright's search, which only reports the number of states and the violated properties.
-fn search_with_stateright(model: Box<dyn AnyModel>, limits: &Limits) -> Result<Report, String> {
+/// Also returns the reason if it was stopped.
+pub(super) fn search_with_stateright(
+    model: Box<dyn AnyModel>,
+    limits: &Limits,
+) -> Result<(Report, Option<End>), String> {
     let started = Instant::now();
     let (report, end) = model.search_with_stateright(limits)?;
     let verdict = match (report.violated.is_empty(), end, limits.max_depth) {
@@ -274,12 +278,13 @@ fn search_with_stateright(model: Box<dyn AnyModel>, limits: &Limits) -> Result<R
             Verdict::new("clean", sentence, 0)
         }
     };
-    Ok(Report {
+    let report = Report {
         engine: "stateright",
         complete: verdict.status == 0,
         verdict,
         compared: "compared by 64-bit hashes".to_owned(),
         cost: Cost::of(started.elapsed().as_secs_f64(), limits.threads),
         ..report
-    })
+    };
+    Ok((report, end))
 }

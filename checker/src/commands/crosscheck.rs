@@ -54,6 +54,8 @@ pub(crate) struct Comparison {
     pub(crate) rows: Vec<Value>,
     /// The number of rows with a difference.
     pub(crate) differences: usize,
+    /// The number of further rows with exactly the difference that is known for them.
+    pub(crate) known_gaps: usize,
     /// Paths to states that only one form reaches.
     pub(crate) examples: String,
 }
@@ -63,14 +65,16 @@ pub(super) fn run(args: &CrosscheckArgs) -> Status {
     // No property is checked, so that states that violate one are explored, too.
     let changes = Changes { mutants: model.mutants(&args.mutant)?, without: (model.properties)() };
     let compare = model.crosscheck.expect("the parser accepts no other model");
-    let Comparison { rows, differences, examples } = compare(&changes, args)?;
+    let Comparison { rows, differences, known_gaps, examples } = compare(&changes, args)?;
     if !changes.mutants.is_empty() {
         print(&format!("\nmutants      {}\n", changes.mutants.join(", ")))?;
     }
     let verdict = if differences == 0 { "equal" } else { "DIFFERS" };
+    let known =
+        if known_gaps > 0 { format!(", {known_gaps} with a known gap") } else { String::new() };
     let text = format!(
-        "{examples}\nverdict      {verdict}: {} rows equal or covered, {differences} otherwise, {:.0} s\n",
-        rows.len() - differences,
+        "{examples}\nverdict      {verdict}: {} rows equal or covered{known}, {differences} otherwise, {:.0} s\n",
+        rows.len() - differences - known_gaps,
         started.elapsed().as_secs_f64()
     );
     print_report(&text, &json!({ "verdict": verdict.to_lowercase(), "rows": rows }), args.json)?;

@@ -23,7 +23,7 @@ use kraftig_spec::model::{Diagram, Drawing, Mark};
 
 use super::Status;
 use crate::arguments::{Selection, cores, default_memory, size, threads};
-use crate::bug_effect::CorrectSteps;
+use crate::bug_effect::{CorrectSteps, differences};
 use crate::catalog::Instance;
 use crate::counterexample::Counterexample;
 use crate::erased::{AnyModel, Position, SavedPosition};
@@ -231,22 +231,22 @@ impl Explorer {
                 None => (None, None),
             };
         let pre_votes = PreVotes::correct(&mut path.steps);
+        let (now, afters) = (&path.steps[indices.len()].0, position.next());
+        let mut steps: Vec<_> = afters.iter().map(Position::draw).collect();
+        for step in &mut steps {
+            pre_votes.clone().step(now, step);
+        }
+        let named = text::names(&path.lanes, now, &steps).into_iter().zip(steps);
         let (mut next, mut unvisited) = (Vec::new(), Vec::new());
-        for (index, after) in position.next().into_iter().enumerate() {
-            let mut step = after.draw();
+        for (index, (after, (name, (step, drawing)))) in afters.into_iter().zip(named).enumerate() {
             let is_violation = !after.violated.is_empty();
-            let shows_bug = correct.as_ref().is_some_and(|it| !it.contains(&step.0, is_violation));
-            pre_votes.clone().step(&path.steps[indices.len()].0, &mut step);
-            let (step, drawing) = step;
-            next.push(Next {
-                step,
-                is_fault: drawing.is_fault,
-                shows_bug,
-                violated: after.violated,
-            });
+            let shows_bug =
+                correct.as_ref().is_some_and(|it| !it.contains(&after.describe(), is_violation));
             if positions.iter().all(|earlier| earlier.fingerprint != after.fingerprint) {
-                unvisited.push((index, drawing));
+                unvisited.push((index, drawing.clone()));
             }
+            let changes = (after.length == 1).then(|| differences(&path.lanes, now, &step));
+            next.push(Next { name, changes, drawing, shows_bug, violated: after.violated });
         }
         let why = violated.first().map(|(_, why)| why.clone()).unwrap_or_default();
         let walked = Counterexample {
@@ -257,7 +257,8 @@ impl Explorer {
             bug,
         };
         let played = if position.continues_run() { Some(0) } else { typical_step(&unvisited) };
-        Some(StatePage { subject: &self.subject, search, indices, walked, violated, next, played })
+        let (subject, steps) = (&self.subject, positions[1..].iter().map(|it| it.length).sum());
+        Some(StatePage { subject, search, indices, steps, walked, violated, next, played })
     }
 
     /// Returns the start and the result of each step, if the steps exist.

@@ -47,7 +47,7 @@ pub(crate) enum Command {
     Live(live::LiveCommand),
     /// Explore the full forms of a model, such as networks with individual messages, and compare
     /// the node states with those of the form that `check` uses. Both sets must be equal in every
-    /// row.
+    /// row, except for the gaps that a row of `quorum` names.
     Crosscheck(crosscheck::CrosscheckArgs),
     /// Follow each path of a model with the formulas of its proof: quorum, partition or
     /// transaction.

@@ -29,7 +29,8 @@ pub(crate) struct ReplayArgs {
     /// Which partitions may have lost committed records, because the run had power losses.
     #[arg(long, value_enum, default_value_t = Losses::None)]
     losses: Losses,
-    /// Refuse the traces unless the run is a path of both models, `quorum` and `lifecycle`.
+    /// Require that the run is a path of the model `lifecycle`, and of the model `quorum` or its
+    /// proof. A run that cannot be compared with them is partial.
     #[arg(long)]
     require_paths: bool,
     /// Print the verdict as one line of JSON at the end.
@@ -80,6 +81,15 @@ pub struct Rejection {
     place: serde_json::Value,
     /// The refused line, if there is one.
     refusal: Option<Refusal>,
+    /// False if the run only lacks a mapping. That says nothing about the nodes.
+    deviates: bool,
+}
+
+impl Rejection {
+    fn verdict(&self) -> Verdict {
+        let (name, status) = if self.deviates { ("refused", 1) } else { ("partial", 3) };
+        Verdict::new(name, &self.why, status)
+    }
 }
 
 impl From<&ReplayError> for Rejection {
@@ -104,7 +114,7 @@ impl From<&ReplayError> for Rejection {
             }
             _ => None,
         };
-        Self { why: error.to_string(), place, refusal }
+        Self { why: error.to_string(), place, refusal, deviates: true }
     }
 }
 
@@ -120,8 +130,12 @@ pub(super) fn run(args: &ReplayArgs) -> Status {
     let counts: serde_json::Map<_, _> =
         counts.into_iter().map(|(subject, count)| (subject.to_owned(), count.into())).collect();
     outcomes.push(Ok((format!("checked      {text}\n"), json!({ "checked": counts }))));
+    let mut outcome = all(outcomes);
+    if args.require_paths {
+        outcome = outcome.map_err(|rejection| models::with_broken_rule(&args.files, rejection));
+    }
     // A model is compared only with steps that the cores have accepted.
-    let outcome = all(outcomes).and_then(|(text, json)| {
+    let outcome = outcome.and_then(|(text, json)| {
         let models = models::follow(&args.files, args.require_paths)?;
         Ok(Accepted {
             text: format!("{text}\n{}", models.text),
@@ -176,7 +190,7 @@ fn page(
         Ok(Accepted { sentence, .. }) => {
             (Verdict::new("accepted", &format!("{sentence}; checked: {checked}"), 0), None)
         }
-        Err(Rejection { why, refusal, .. }) => (Verdict::new("refused", why, 1), refusal.as_ref()),
+        Err(rejection) => (rejection.verdict(), rejection.refusal.as_ref()),
     };
     let (runs, lines) = match refusal {
         None => (recording::whole_run(traces)?, Vec::new()),
@@ -291,9 +305,12 @@ fn quorum(files: &[PathBuf], dir: Option<&Path>, checked: &mut Checked) -> Resul
         Ok(replayed) => {
             match dir.map(|dir| directory::compare(&RealFiles, dir, &replayed.disks)).transpose() {
                 Err(error @ DirectoryError::Read { .. }) => return Err(error.to_string()),
-                Err(error) => {
-                    Err(Rejection { why: error.to_string(), place: json!({}), refusal: None })
-                }
+                Err(error) => Err(Rejection {
+                    why: error.to_string(),
+                    place: json!({}),
+                    refusal: None,
+                    deviates: true,
+                }),
                 Ok(compared) => {
                     checked.quorum = replayed.events;
                     Ok((replayed, compared))
@@ -336,9 +353,10 @@ fn report(outcome: Result<Accepted, Rejection>, as_json: bool) -> Status {
         Ok(Accepted { text, json, sentence }) => {
             (format!("{text}\nverdict      accepted: {sentence}\n"), json, 0)
         }
-        Err(Rejection { why, place, .. }) => {
-            let line = merged([json!({ "verdict": "refused", "why": why }), place]);
-            (format!("{why}\n\nverdict      refused\n"), line, 1)
+        Err(rejection) => {
+            let Verdict { name, sentence: why, status } = rejection.verdict();
+            let line = merged([json!({ "verdict": name, "why": why }), rejection.place]);
+            (format!("{why}\n\nverdict      {name}\n"), line, status)
         }
     };
     let text = if as_json { format!("{text}{line}\n") } else { text };

@@ -5,6 +5,7 @@
 
 mod clock;
 mod cluster;
+mod conclusion;
 pub mod extent;
 pub mod load;
 pub mod plan;
@@ -17,6 +18,7 @@ mod scenario;
 pub mod search;
 pub mod summary;
 
+use std::io::Write as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -80,7 +82,7 @@ pub(super) fn run(args: &VerifyArgs) -> Status {
     let page = args.html.as_deref().map(Page::create).transpose()?;
     let options = Options { nodes: args.nodes, directory, with_diagrams: page.is_some() };
     if programs.is_none() {
-        clock.log(&format!("there will be no real run: {MISSING}"));
+        let _ = writeln!(std::io::stderr(), "there will be no real run: {MISSING}");
     }
 
     let tasks = plan::tasks(args.nodes, args.all, core_bug)?;
@@ -99,6 +101,7 @@ pub(super) fn run(args: &VerifyArgs) -> Status {
     }
 
     let report = summary.finish(remaining, clock.is_interrupted(), clock.elapsed());
+    drop(clock);
     print_report(&report.text(), &report.json(), args.json)?;
     if let Some(page) = page {
         page.write(&report.page())?;

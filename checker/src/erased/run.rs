@@ -110,9 +110,9 @@ impl RunStep {
         // An idle cluster repeats its states, and a search must not end the run there.
         let mut hasher = DefaultHasher::new();
         (position.fingerprint, step).hash(&mut hasher);
-        let violated = position.violated.clone();
+        let (violated, length) = (position.violated.clone(), step - from);
         let step = Box::new(Self { path: Arc::clone(path), from, step, position });
-        Position { fingerprint: hasher.finish(), violated, faults: 0, step }
+        Position { fingerprint: hasher.finish(), violated, faults: 0, length, step }
     }
 }
 

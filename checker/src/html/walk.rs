@@ -2,10 +2,9 @@
 
 use std::fmt::Write as _;
 
-use kraftig_spec::model::PathStep;
+use kraftig_spec::model::Drawing;
 
 use super::{Escaped, diagram, fields, head, known_bugs, notation, script, tone};
-use crate::bug_effect::differences;
 use crate::commands::explore::{Discovery, SearchStatus};
 use crate::counterexample::Counterexample;
 use crate::report::{Subject, singular};
@@ -18,6 +17,8 @@ pub(crate) struct StatePage<'a> {
     pub(crate) search: &'a SearchStatus,
     /// The index of each step among the possible ones.
     pub(crate) indices: Vec<usize>,
+    /// The number of the model's steps in these.
+    pub(crate) steps: usize,
     /// The path to the state.
     pub(crate) walked: Counterexample,
     /// The properties that the state violates, with explanations.
@@ -29,8 +30,11 @@ pub(crate) struct StatePage<'a> {
 
 /// A possible next step.
 pub(crate) struct Next {
-    pub(crate) step: PathStep,
-    pub(crate) is_fault: bool,
+    /// No other next step has this name.
+    pub(crate) name: String,
+    /// The fields that change, unless this is a jump along a real run.
+    pub(crate) changes: Option<String>,
+    pub(crate) drawing: Drawing,
     /// Whether this is the first step in which a known bug takes effect.
     pub(crate) shows_bug: bool,
     /// The properties that it violates.
@@ -83,13 +87,23 @@ fn address_after(indices: &[usize], next: usize) -> String {
 
 /// Returns the possible next steps: ordinary events, and below them the faults.
 fn choices(state: &StatePage) -> String {
-    let StatePage { indices, violated, next, .. } = state;
-    let heading = match indices.len() {
+    let StatePage { steps, walked, violated, next, .. } = state;
+    let heading = match steps {
         0 => "Start".to_owned(),
         1 => "After 1 step".to_owned(),
         steps => format!("After {steps} steps"),
     };
     let mut text = format!("<section class=\"next\">\n<h2>{heading}</h2>\n{}", buttons(state));
+    let (last, Drawing { content, rules, .. }) = &walked.path.steps[walked.last()];
+    if !rules.is_empty() {
+        let _ = writeln!(
+            text,
+            "<p class=\"rule\"><b>{}</b><small>{}</small>Rule: {}</p>",
+            Escaped(&last.action),
+            Escaped(content),
+            Escaped(&rules.join(" "))
+        );
+    }
     for (property, why) in violated {
         let why = Escaped(why);
         let _ = writeln!(text, "<p><b class=\"breaks\">{property} is broken.</b> {why}</p>");
@@ -107,7 +121,7 @@ fn choices(state: &StatePage) -> String {
         );
     }
     if !faults.is_empty() {
-        let count = next.iter().filter(|it| it.is_fault).count();
+        let count = next.iter().filter(|it| it.drawing.is_fault).count();
         let open = if events.is_empty() { " open" } else { "" };
         let _ = writeln!(
             text,
@@ -144,12 +158,11 @@ fn buttons(StatePage { search, indices, played, .. }: &StatePage) -> String {
 }
 
 /// Returns a row for each fault, or for each ordinary event, with what it changes.
-fn rows(StatePage { indices, walked, next, .. }: &StatePage, of_faults: bool) -> String {
-    let now = &walked.path.steps[walked.last()].0;
+fn rows(StatePage { indices, next, .. }: &StatePage, of_faults: bool) -> String {
     let mut text = String::new();
-    for (index, it) in next.iter().enumerate().filter(|(_, it)| it.is_fault == of_faults) {
-        let Next { step, violated, shows_bug, .. } = it;
-        let (address, action) = (address_after(indices, index), Escaped(&step.action));
+    for (index, it) in next.iter().enumerate().filter(|(_, it)| it.drawing.is_fault == of_faults) {
+        let Next { name, changes, drawing, violated, shows_bug } = it;
+        let (address, action) = (address_after(indices, index), Escaped(name));
         let _ = write!(text, "<tr><td><a href=\"{address}\">{action}</a>");
         if *shows_bug {
             text.push_str(" <b class=\"shows-bug\">known bug</b>");
@@ -157,19 +170,13 @@ fn rows(StatePage { indices, walked, next, .. }: &StatePage, of_faults: bool) ->
         if !violated.is_empty() {
             let _ = write!(text, " <b class=\"breaks\">breaks {}</b>", violated.join(", "));
         }
-        let mut changes = differences(&walked.path.lanes, now, step);
-        if changes.is_empty() {
-            changes.push_str("no visible change");
+        if let Some(changes) = changes {
+            let changes = if changes.is_empty() { "no visible change" } else { changes };
+            for line in [&drawing.content, changes].into_iter().filter(|it| !name.contains(it)) {
+                let _ = write!(text, "<small>{}</small>", Escaped(line));
+            }
         }
-        let looks_same = |other: &&Next| {
-            (&other.step.action, &other.step.lanes, &other.violated)
-                == (&step.action, &step.lanes, violated)
-        };
-        let variant = 1 + next[..index].iter().filter(looks_same).count();
-        if variant > 1 {
-            let _ = write!(changes, " (variant {variant}: differs in hidden state)");
-        }
-        let _ = writeln!(text, "<small>{}</small></td></tr>", Escaped(&changes));
+        text.push_str("</td></tr>\n");
     }
     text
 }

@@ -2,22 +2,26 @@
 //!
 //! The replay repeats each step with the cores. Here the *model* must allow the run: each traced
 //! step is mapped to actions that the model lists for its current state, and these must lead to the
-//! traced state. That tests what a model assumes of drivers, networks and disks.
+//! traced state. That tests what a model assumes of drivers, networks and disks. [`proof`] does the
+//! same with the steps of the quorum's proof.
 
 pub mod lifecycle;
+pub mod proof;
 pub mod quorum;
+mod quorum_trace;
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
 
 use kraftig_spec::model::Walk;
+use kraftig_spec::model::proof::BrokenRule;
 use kraftig_spec::types::NodeId;
 
 /// The summary of a run that is a path of a model.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Followed {
-    /// The name of the model on the command line.
+    /// The name of the model on the command line, or `proof`.
     pub model: &'static str,
     /// The bounds that allow the run, as the words of the model's flags. They are usually beyond
     /// those of any search.
@@ -80,6 +84,14 @@ pub enum NotFollowed {
         /// The event, and the action that is missing.
         why: String,
     },
+    /// A rule of the proof does not hold, however far the other nodes have come.
+    #[error("{place} breaks {broken}")]
+    Unproved {
+        /// The line of the step.
+        place: Place,
+        /// The rule.
+        broken: BrokenRule,
+    },
     /// The model's action leads to another state than the traced one.
     #[error("{place}: the model reaches {model}, but the trace has {traced}")]
     Differs {
@@ -97,7 +109,9 @@ impl NotFollowed {
     pub fn place(&self) -> Option<&Place> {
         match self {
             Self::Unreadable(_) | Self::Unmapped(_) => None,
-            Self::NotAllowed { place, .. } | Self::Differs { place, .. } => Some(place),
+            Self::NotAllowed { place, .. }
+            | Self::Unproved { place, .. }
+            | Self::Differs { place, .. } => Some(place),
         }
     }
 }

@@ -113,7 +113,8 @@ fn a_counterexample_is_that_of_check() {
             let page = explorer.page(&path);
             path = format!("{}/{index}", path.trim_end_matches('/'));
             let offered = between(&page, &format!("<a href=\"{path}\">"), "</a>");
-            assert_eq!(offered.last().map(|it| text(it)).as_deref(), Some(*step));
+            let name = text(offered.last().unwrap());
+            assert!(name == *step || name.starts_with(&format!("{step} [")), "{name}");
         }
         let last = explorer.page(address);
         let shown = between(&last, "<g class=\"step", "\"><rect");
@@ -279,12 +280,38 @@ fn the_steps_on_a_page_differ() {
         let explorer = Explorer::start(&format!("{model} --threads 1 --memory 1KiB"));
         for path in ["/", "/0", "/0/0"] {
             let page = explorer.page(path);
-            let rows = between(&page, "<tr><td><a href=\"", "</tr>");
+            let rows = between(&page, "<tr><td><a href=\"", "</a>");
             let rows: Vec<_> = rows.iter().map(|row| row.split_once('>').unwrap().1).collect();
             assert!(!rows.is_empty(), "{model} {path}");
             for (index, row) in rows.iter().enumerate() {
                 assert!(!rows[..index].contains(row), "{model} {path}: {row}");
             }
+        }
+    }
+}
+
+#[test]
+fn a_step_shows_its_message_and_its_rule() {
+    let explorer = Explorer::start("quorum --stateright --in-flight 2 --threads 1");
+    let ours = Explorer::start("quorum --in-flight 2 --threads 1 --memory 1KiB");
+    let steps =
+        |path: &str| explorer.json(&format!("/.states/0{path}")).as_array().unwrap().clone();
+    let mut path = String::new();
+    let (sent, arrives) = ("PreVote 1 -> 2 is sent", "PreVote 1 -> 2 arrives, answered");
+    let answer = "PreVote 1 -> 2: its answer arrives";
+    for action in ["1 times out", sent, sent, arrives, answer, "1 times out", sent] {
+        let index = steps(&path).iter().position(|it| it["action"] == action).expect(action);
+        path = format!("{path}/{index}");
+    }
+    let steps = steps(&path);
+    for epoch in [0, 1] {
+        let fields = format!("epoch {epoch}, last epoch 0, log end 0 ⇒ epoch {epoch}, granted");
+        let name = format!("{arrives} [{fields}]");
+        let index = steps.iter().position(|it| it["action"] == name).expect(&name);
+        assert_eq!(ours.json(&format!("/.states/0{path}"))[index]["action"], name);
+        let page = ours.page(&format!("{path}/{index}"));
+        for text in [steps[index]["outcome"].as_str().unwrap(), &page] {
+            assert!(text.contains(&fields) && text.contains("Rule: A node without a"), "{text}");
         }
     }
 }
@@ -347,7 +374,8 @@ fn a_real_run_opens_in_both_explorers_and_can_be_left() {
             let other = choices.iter().position(|it| !is_real(it)).unwrap();
             assert!(!actions(&format!("/{later}/{other}")).iter().any(is_real), "{model}{flag}");
             if flag.is_empty() {
-                assert!(explorer.page(&format!("/{later}")).contains("real run, step 11 of "));
+                let page = explorer.page(&format!("/{later}"));
+                assert!(page.contains("real run, step 11 of ") && page.contains("After 10 steps"));
             }
         }
     }

@@ -1,10 +1,13 @@
 //! What a scenario does as an administrator. Requests are repeated until they succeed, because the
 //! active controller may change at any time.
 
+use kraftig_log::meta_properties::MetaProperties;
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use kraftig_wire::messages::find_coordinator_request::FindCoordinatorRequest;
 use kraftig_wire::messages::metadata_response::MetadataResponsePartition;
+use kraftig_wire::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
+use kraftig_wire::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
 use tokio::time::sleep;
 
 use crate::common::client::Client;
@@ -30,6 +33,28 @@ impl Cluster {
                     return id;
                 }
             }
+            sleep(RETRY).await;
+        }
+    }
+
+    pub(crate) async fn make_voters_dynamic(&self) {
+        let feature = "kraft.version".into();
+        let update = FeatureUpdateKey { feature, max_version_level: 1, ..Default::default() };
+        let request = UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() };
+        let mut client = self.any_client().await;
+        while client.call(2, &request).await.error_code != ErrorCode::NONE.0 {
+            sleep(RETRY).await;
+        }
+    }
+
+    pub(crate) async fn remove_voter(&self, voter_id: i32) {
+        let properties = MetaProperties::read(&self.log_dir(voter_id)).unwrap();
+        let voter_directory_id = properties.directory_id.unwrap().0;
+        let request = RemoveRaftVoterRequest { cluster_id: None, voter_id, voter_directory_id };
+        let mut client = self.any_client().await;
+        // A repeated request may find that the first one has removed the voter.
+        let removed = [ErrorCode::NONE.0, ErrorCode::VOTER_NOT_FOUND.0];
+        while !removed.contains(&client.call(0, &request).await.error_code) {
             sleep(RETRY).await;
         }
     }

@@ -1,5 +1,6 @@
 //! The central claims: the nodes of a running cluster follow the cores, and a run with two
-//! failovers is a path of the models `quorum` and `lifecycle`. This says nothing about other runs.
+//! failovers is a path of the models `quorum` and `lifecycle`, and of the quorum's proof. This says
+//! nothing about other runs.
 
 use std::fs;
 use std::path::Path;
@@ -47,7 +48,7 @@ fn three_nodes_over_tcp_refine_the_model() {
 
 #[test]
 fn three_nodes_over_tcp_take_a_path_of_both_models() {
-    let (_run, [quorum, lifecycle]) = mapped_run();
+    let (run, [quorum, lifecycle]) = mapped_run();
     let require = |followed: &Followed, kinds: &[&str]| {
         for kind in kinds {
             assert!(followed.kinds[*kind] > 0, "the run has no action '{kind}': {followed:?}");
@@ -59,12 +60,40 @@ fn three_nodes_over_tcp_take_a_path_of_both_models() {
     require(&followed, &[Voter::Timeout, Voter::PreVote, Voter::Vote].map(Voter::name));
     require(&followed, &[Voter::Propose, Voter::Fetch, Voter::Crash].map(Voter::name));
 
+    let proved = runs::proof::follow(&[run.path().to_owned()]);
+    require(&proved.unwrap_or_else(|error| panic!("{error}")), &["vote", "commit", "crash"]);
+
     let followed = lifecycle.unwrap_or_else(|error| panic!("{error}"));
     require(&followed, &[Broker::Start, Broker::Failover, Broker::Stop].map(Broker::name));
+    require(&followed, &[Broker::CreatePartition, Broker::JoinIsr].map(Broker::name));
     // The kill of a process whose logs are flushed is mapped to a power loss.
     let crashes = [Broker::Kill, Broker::PowerLoss].map(|kind| followed.kinds[kind.name()]);
     assert_ne!(crashes, [0, 0], "{followed:?}");
     assert!(followed.controlled_shutdowns > 0, "no controlled shutdown is complete: {followed:?}");
+}
+
+#[test]
+fn a_change_of_voters_and_a_loaded_snapshot_are_a_path_of_the_proof() {
+    let (run, _) = Run::refining(|cluster| Box::pin(snapshot_and_removal(cluster)));
+    let proved = runs::proof::follow(&[run.path().to_owned()]);
+    let Followed { kinds, notes, .. } = proved.unwrap_or_else(|error| panic!("{error}"));
+    assert!(kinds["change the voters"] > 0, "{kinds:?}");
+    assert!(!notes.iter().any(|note| note == "loaded snapshots: 0"), "{notes:?}");
+}
+
+/// The third voter begins with a snapshot. Then the voters become dynamic, and remove their leader.
+async fn snapshot_and_removal(cluster: &mut Cluster) {
+    cluster.set("metadata.log.max.record.bytes.between.snapshots", "200");
+    cluster.spawn(1);
+    cluster.start(2).await;
+    cluster.ready(1).await;
+    for id in [1, 2] {
+        cluster.written(id, "quorum.jsonl", "snapshotTaken", 0).await;
+    }
+    cluster.start(3).await;
+    cluster.make_voters_dynamic().await;
+    cluster.remove_voter(cluster.active_controller().await).await;
+    cluster.create_topic(TOPIC, &NODES, &[]).await;
 }
 
 /// Returns a run, and its paths in `quorum` and `lifecycle`. A correct run may have no mapping, for
@@ -78,7 +107,10 @@ fn mapped_run() -> (Run, [Result<Followed, NotFollowed>; 2]) {
         let paths = [runs::quorum::follow(&traces), runs::lifecycle::follow(&traces)];
         let errors: Vec<_> = paths.iter().filter_map(|path| path.as_ref().err()).collect();
         let is_refused = errors.iter().any(|error| !matches!(error, NotFollowed::Unmapped(_)));
-        if errors.is_empty() || is_refused || attempts == ATTEMPTS {
+        // A stalled machine can empty the ISR, and the path then has no real partition.
+        let has_partition = |it: &Followed| it.kinds[Broker::CreatePartition.name()] > 0;
+        let is_mapped = errors.is_empty() && paths[1].as_ref().is_ok_and(has_partition);
+        if is_mapped || is_refused || attempts == ATTEMPTS {
             return (run, paths);
         }
     }
@@ -89,7 +121,7 @@ async fn two_failovers(cluster: &mut Cluster) {
     // A new controller has not seen the crashed broker's listener, and waits for its session.
     cluster.set("broker.session.timeout.ms", "4000");
     cluster.start_all().await;
-    cluster.create_topic(TOPIC, &NODES, &[]).await;
+    cluster.create_topic(TOPIC, &NODES, &[("min.insync.replicas", "2")]).await;
 
     let crashed = cluster.active_controller().await;
     cluster.kill(crashed);

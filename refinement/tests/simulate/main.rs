@@ -29,6 +29,7 @@ mod page;
 mod plan;
 mod quorum;
 mod quorum_paths;
+mod quorum_proof;
 mod records_history;
 mod records_raw_pipeliner_order;
 mod shares_history;

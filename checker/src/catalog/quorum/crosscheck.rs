@@ -1,18 +1,16 @@
-//! `crosscheck quorum`: compares the reduced model of the quorum with models that contain
-//! individual messages and stored snapshots.
+//! `crosscheck quorum`: compares whole RPCs with messages that are held back, and implicit
+//! snapshots with stored ones.
 //!
-//! `papers/quorum.md` argues that atomic RPCs reach all states of the nodes. This command tests the
-//! argument: it removes the messages from every state of a model with individual messages, makes
-//! the result canonical, and requires that the resulting set equals that of the RPC model. In the
-//! same way it compares stored snapshots with implicit ones. This is a test, not a proof.
+//! The largest searches have only whole RPCs. This command shows what they miss within small
+//! bounds: it removes the messages from every state with `--in-flight N`, makes the result
+//! canonical, and requires that the resulting set equals that of `--in-flight 0`, except for its
+//! known gaps. This is a test, not a proof.
 
 use std::fmt::Write as _;
 
 use hashbrown::HashSet;
 use kraftig_engine::{Limits, path, search};
-use kraftig_spec::model::quorum::{
-    Bounds, Changes, Network, Packed, QuorumModel, Snapshots, Transition,
-};
+use kraftig_spec::model::quorum::{Bounds, Changes, Packed, QuorumModel, Snapshots, Transition};
 use kraftig_spec::model::{Explorable, Path};
 use serde_json::json;
 use stateright::Model;
@@ -27,21 +25,25 @@ use crate::report::{grouped, milliseconds};
 #[derive(Clone, Copy)]
 struct Row {
     bounds: Bounds,
-    /// The models with individual messages, and whether each is quick.
-    networks: &'static [(Network, bool)],
+    /// Maximum number of messages that are held back.
+    in_flight: u8,
+    is_quick: bool,
+    /// The number of node states that whole RPCs are known to miss, and the cause of the first.
+    gap: (usize, &'static str),
 }
 
-use Network::{Bag, LateSlots, Set, Slots, WholeSet};
+const EARLIER_PRE_VOTE: &str = "a pre-vote for an earlier campaign";
+const EARLIER_FETCH: &str = "a fetch from before the addition of its voter";
 
-const fn row(
-    bounds: (u8, u8, u8),
-    crashes: Option<u8>,
-    networks: &'static [(Network, bool)],
-) -> Row {
+const fn row(bounds: (u8, u8, u8), crashes: Option<u8>) -> Row {
     // Without resignation, which does not involve messages: a leader that crashes becomes Resigned,
     // too.
     let bounds = Bounds { resign: false, ..Bounds::of(bounds, crashes) };
-    Row { bounds, networks }
+    Row { bounds, in_flight: 1, is_quick: true, gap: (0, "") }
+}
+
+const fn slow(row: Row) -> Row {
+    Row { is_quick: false, ..row }
 }
 
 /// Returns the row with snapshots at any point.
@@ -66,31 +68,30 @@ const fn recovering(row: Row) -> Row {
 }
 
 const ROWS: &[Row] = &[
-    row((2, 2, 1), Some(1), &[(Slots, true), (LateSlots, true), (Set, true)]),
-    row((2, 3, 0), None, &[(Slots, true), (LateSlots, true)]),
-    row((3, 1, 0), None, &[(Slots, true), (Set, false)]),
-    row((3, 1, 1), Some(0), &[(Slots, false)]),
-    row((3, 2, 0), Some(0), &[(Slots, false)]),
-    row((2, 1, 0), Some(0), &[(WholeSet, false), (Bag, true)]),
-    row((2, 1, 1), Some(1), &[(Bag, false)]),
-    with_snapshots(row((2, 1, 1), Some(1), &[(Slots, true), (LateSlots, true), (Set, false)])),
-    with_snapshots(row((3, 1, 0), Some(0), &[(Slots, false), (Set, false)])),
-    with_voters(row((2, 1, 0), None, &[(Slots, true), (LateSlots, true)]), 1, (1, 1, 0)),
-    with_voters(row((2, 1, 1), Some(0), &[(Slots, true), (LateSlots, true)]), 2, (1, 1, 0)),
-    with_voters(row((2, 2, 0), None, &[(Slots, true), (LateSlots, true)]), 2, (0, 1, 0)),
-    recovering(with_voters(
-        row((2, 2, 0), None, &[(Slots, true), (LateSlots, true)]),
-        2,
-        (0, 0, 0),
-    )),
+    row((2, 2, 1), Some(1)),
+    Row { gap: (12, EARLIER_PRE_VOTE), ..row((2, 3, 0), None) },
+    row((3, 1, 0), None),
+    row((3, 1, 1), Some(0)),
+    slow(row((3, 2, 0), Some(0))),
+    Row { in_flight: 3, ..row((2, 1, 0), Some(0)) },
+    Row { in_flight: 2, ..row((2, 1, 1), Some(1)) },
+    with_snapshots(row((2, 1, 1), Some(1))),
+    slow(with_snapshots(row((3, 1, 0), Some(0)))),
+    Row { gap: (2, EARLIER_FETCH), ..with_voters(row((2, 1, 0), None), 1, (1, 1, 0)) },
+    Row { gap: (376, EARLIER_FETCH), ..with_voters(row((2, 1, 1), Some(0)), 2, (1, 1, 0)) },
+    Row { gap: (7, EARLIER_PRE_VOTE), ..with_voters(row((2, 2, 0), None), 2, (0, 1, 0)) },
+    Row {
+        gap: (6, EARLIER_PRE_VOTE),
+        ..recovering(with_voters(row((2, 2, 0), None), 2, (0, 0, 0)))
+    },
 ];
 
-/// The rows for comparing stored snapshots with implicit ones, and whether each is quick.
-const SNAPSHOTS: &[(Row, bool)] = &[
-    (row((2, 2, 1), None, &[]), true),
-    (row((3, 1, 1), None, &[]), true),
-    (row((3, 2, 0), None, &[]), false),
-    (with_voters(row((3, 1, 0), Some(0), &[]), 2, (1, 0, 0)), false),
+/// The rows for comparing stored snapshots with implicit ones.
+const SNAPSHOTS: &[Row] = &[
+    row((2, 2, 1), None),
+    row((3, 1, 1), None),
+    slow(row((3, 2, 0), None)),
+    slow(with_voters(row((3, 1, 0), Some(0)), 2, (1, 0, 0))),
 ];
 
 /// Runs the rows and prints a line for each form.
@@ -101,23 +102,19 @@ pub(super) fn run(changes: &catalog::Changes, args: &CrosscheckArgs) -> Result<C
         "form", "states", "node states", "seconds"
     ))?;
     let mut run = Run { changes, threads: args.threads, comparison: Comparison::default() };
-    let is_selected = |is_quick: bool| is_quick || args.rows == Rows::All;
-    for (row, _) in SNAPSHOTS.iter().filter(|(_, is_quick)| is_selected(*is_quick)) {
+    let is_selected = |row: &&Row| row.is_quick || args.rows == Rows::All;
+    for row in SNAPSHOTS.iter().filter(is_selected) {
         run.compare_snapshots(row.bounds)?;
     }
-    for Row { bounds, networks } in ROWS {
-        let networks = networks.iter().filter(|(_, is_quick)| is_selected(*is_quick));
-        let networks: Vec<Network> = networks.map(|(network, _)| *network).collect();
-        if !networks.is_empty() {
-            run.compare_networks(*bounds, &networks)?;
-        }
+    for row in ROWS.iter().filter(is_selected) {
+        run.compare_networks(row)?;
     }
     Ok(run.comparison)
 }
 
 /// A form of the model that was explored.
 struct Form {
-    name: &'static str,
+    name: String,
     model: QuorumModel,
     /// Removes the details in which the forms differ.
     strip: fn(&Packed) -> Packed,
@@ -150,35 +147,41 @@ struct Run<'a> {
 impl Run<'_> {
     fn explore(
         &self,
-        name: &'static str,
-        (bounds, network): (Bounds, Network),
+        name: &str,
+        (bounds, in_flight): (Bounds, u8),
         strip: fn(&Packed) -> Packed,
     ) -> Result<Form, String> {
-        let model = super::model(bounds, network, self.changes)?;
+        let model = super::model(bounds, in_flight, self.changes)?;
         let reached = reach(&model, self.threads, |state| Some(strip(state)))?;
-        Ok(Form { name, model, strip, reached })
+        Ok(Form { name: name.to_owned(), model, strip, reached })
     }
 
-    /// Checks that each of the networks reaches the same node states as atomic RPCs.
-    fn compare_networks(&mut self, bounds: Bounds, networks: &[Network]) -> Result<(), String> {
-        let rpc = self.explore(Network::Rpc.name(), (bounds, Network::Rpc), Packed::node_state)?;
+    /// Checks that held messages lead to the node states of whole RPCs, and to those of the gap.
+    fn compare_networks(&mut self, row: &Row) -> Result<(), String> {
+        let Row { bounds, in_flight, gap: (known, cause), .. } = *row;
+        let rpc = self.explore("rpc", (bounds, 0), Packed::node_state)?;
         rpc.print(bounds, "")?;
-        for network in networks {
-            let full = self.explore(network.name(), (bounds, *network), Packed::node_state)?;
-            let (more, less) = (full.beyond(&rpc), rpc.beyond(&full));
-            let outcome = match (more, less) {
-                (0, 0) => "equal".to_owned(),
-                _ => format!("DIFFERS: {more} that rpc lacks, lacks {less} of rpc"),
-            };
-            full.print(bounds, &outcome)?;
-            self.comparison.differences += usize::from(more + less > 0);
-            self.comparison.rows.push(json!({
-                "bounds": cell(bounds), "network": full.name, "states": full.reached.states,
-                "node_states": full.reached.nodes.len(), "rpc": rpc.reached.nodes.len(),
-                "only_here": more, "only_rpc": less, "seconds": milliseconds(full.reached.seconds),
-            }));
+        let name = format!("in flight {in_flight}");
+        let full = self.explore(&name, (bounds, in_flight), Packed::node_state)?;
+        let (more, less) = (full.beyond(&rpc), rpc.beyond(&full));
+        let differs = (more, less) != (known, 0);
+        let outcome = match more {
+            _ if differs => format!("DIFFERS: {more} that rpc lacks, lacks {less} of rpc"),
+            0 => "equal".to_owned(),
+            _ => format!("known gap: rpc lacks {more}, as after {cause}"),
+        };
+        full.print(bounds, &outcome)?;
+        self.comparison.rows.push(json!({
+            "bounds": cell(bounds), "network": full.model.network().name(), "in_flight": in_flight,
+            "states": full.reached.states, "node_states": full.reached.nodes.len(), "rpc": rpc.reached.nodes.len(),
+            "only_here": more, "only_rpc": less, "known_gap": known, "seconds": milliseconds(full.reached.seconds),
+        }));
+        if differs {
+            self.comparison.differences += 1;
             self.add_example(bounds, &full, &rpc)?;
             self.add_example(bounds, &rpc, &full)?;
+        } else if more > 0 {
+            self.comparison.known_gaps += 1;
         }
         Ok(())
     }
@@ -187,7 +190,7 @@ impl Run<'_> {
     /// reverse need not hold: with implicit snapshots, a node may restart without a snapshot that
     /// it must have had.
     fn compare_snapshots(&mut self, bounds: Bounds) -> Result<(), String> {
-        let form = |snapshots| (Bounds { snapshots, ..bounds }, Network::Rpc);
+        let form = |snapshots| (Bounds { snapshots, ..bounds }, 0);
         let deferred =
             self.explore("deferred", form(Snapshots::Deferred), Packed::without_snapshots)?;
         deferred.print(bounds, "")?;

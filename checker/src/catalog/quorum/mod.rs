@@ -5,6 +5,7 @@ mod bounds;
 mod crosscheck;
 mod live;
 
+use kraftig_spec::model::proof;
 use kraftig_spec::model::quorum::{Bounds, Network, QuorumModel, Snapshots, Witness};
 use kraftig_spec::quorum::mutant::Mutant;
 use kraftig_spec::quorum::properties::Property;
@@ -33,9 +34,11 @@ pub(super) const MODEL: Model = Model {
 struct QuorumFlags {
     #[command(flatten)]
     bounds: BoundsFlags,
-    /// Representation of messages: rpc, slots, late-slots, set, whole-set or bag. The others have
-    /// many more states than `rpc`. `crosscheck` requires the same node states within small bounds:
-    /// for `bag` with 2 nodes and 1 epoch, and at most 1 value and 1 crash.
+    /// Maximum number of messages that the network holds back at a time. These can be late,
+    /// doubled or parked, and outlive crashes. Any other request is one step with its response.
+    #[arg(long, value_name = "N", default_value_t = 0, conflicts_with = "network")]
+    in_flight: u8,
+    /// Other names for that bound: rpc is 0; slots, late-slots, set, whole-set and bag are 1.
     #[arg(long, value_name = "FORM", value_parser = variant::<Network>, default_value = "rpc")]
     network: Network,
     /// With --mutant, end at the first step that breaks a rule of the proof (`StepsAreProved`).
@@ -44,28 +47,49 @@ struct QuorumFlags {
     rules: bool,
 }
 
+impl QuorumFlags {
+    fn in_flight(&self) -> u8 {
+        self.in_flight.max(self.network.in_flight())
+    }
+
+    /// Appends the bound of the network to a text, unless it is 0.
+    fn with_in_flight(&self, text: String, name: &str) -> String {
+        match self.in_flight() {
+            0 => text,
+            messages => format!("{text}{name} {messages}"),
+        }
+    }
+}
+
 impl Flags for QuorumFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
         let bounds = self.bounds.into();
-        let model = model(bounds, self.network, changes)?;
+        let model = model(bounds, self.in_flight(), changes)?;
         let model = if self.rules { model.with_rules() } else { model };
+        let network = if self.in_flight > 0 { model.network() } else { self.network };
         let left_out = Property::ALL.into_iter().filter(|property| {
-            !model.is_enabled(*property) || !applies(*property, bounds, self.network)
+            !model.is_enabled(*property) || !applies(*property, bounds, network)
         });
+        let rules = (!changes.mutants.is_empty() && !self.rules).then_some(proof::NAME);
+        let sentence = self.with_in_flight(bounds::sentence(bounds), "; late messages at a time:");
+        let mut json = bounds::json(bounds);
+        if network != Network::Rpc {
+            json["inFlight"] = self.in_flight().into();
+        }
         let subject = Subject {
             mutants: model.mutants().iter().map(Mutant::name).collect(),
-            left_out: left_out.map(Property::name).collect(),
-            ..MODEL.subject(self.network.name(), bounds::sentence(bounds), bounds::json(bounds))
+            left_out: left_out.map(Property::name).chain(rules).collect(),
+            ..MODEL.subject(network.name(), sentence, json)
         };
         Ok(Instance { subject, model: Box::new(model) })
     }
 
     fn to_line(&self) -> String {
-        bounds::line(self.bounds.into())
+        self.with_in_flight(bounds::line(self.bounds.into()), " --in-flight")
     }
 
     fn to_cell(&self) -> String {
-        bounds::cell(self.bounds.into())
+        self.with_in_flight(bounds::cell(self.bounds.into()), " in flight")
     }
 }
 
@@ -84,16 +108,17 @@ fn applies(property: Property, bounds: Bounds, network: Network) -> bool {
         Property::CandidateIsVoter | Property::VotesAreOfVoters => {
             first < bounds.nodes || changes.removes.max(changes.wipes) > 0 || changes.recovers
         }
+        Property::NoTruncationBelowHighWatermark => {
+            Witness::DivergentSuffixTruncated.required(bounds, network)
+        }
         // These need messages.
-        Property::EpochNotInvented
-        | Property::NoTruncationBelowHighWatermark
-        | Property::LeaderAppendOnly => bounds.nodes > 1,
+        Property::EpochNotInvented | Property::LeaderAppendOnly => bounds.nodes > 1,
         _ => true,
     }
 }
 
-fn model(bounds: Bounds, network: Network, changes: &Changes) -> Result<QuorumModel, String> {
-    let model = QuorumModel::new(bounds).and_then(|model| model.with_network(network));
+fn model(bounds: Bounds, in_flight: u8, changes: &Changes) -> Result<QuorumModel, String> {
+    let model = QuorumModel::new(bounds).and_then(|model| model.with_in_flight(in_flight));
     let model =
         model.map_err(|error| error.to_string())?.with_mutants(changes.mutant_set::<Mutant>());
     Ok(values(&changes.without).into_iter().fold(model, QuorumModel::without))
@@ -136,6 +161,14 @@ const GUIDE: Guide = Guide {
         (
             "node 1 crashes midway (1 operation done) and restarts with 2 entries",
             "a crash within a step, after its first operation, such as a write to disk or a message; 2 entries remain in the log",
+        ),
+        (
+            "epoch 2, offset 1, last epoch 1, hw 0 ⇒ epoch 2, leader 3",
+            "the fields of a request, and after the arrow those of its response",
+        ),
+        (
+            "Fetch 1 -> 3 is sent",
+            "the network holds the request back: it arrives in a later step, and so does its response",
         ),
         ("1 times out", "the timer of node 1 fires"),
         ("log [40… 2:v38 2:v39 2:v40|]", "in a real run: 40 further entries precede these"),

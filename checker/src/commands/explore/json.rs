@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::{Explorer, SearchStatus, indices, text};
 use crate::erased::Position;
+use crate::pre_votes::PreVotes;
 
 /// Returns the response for an address, or `None` if it is not one of these.
 pub(super) fn respond(explorer: &Explorer, search: &SearchStatus, address: &str) -> Option<Value> {
@@ -18,15 +19,21 @@ pub(super) fn respond(explorer: &Explorer, search: &SearchStatus, address: &str)
     let address = address.strip_prefix("/.states")?;
     let address = address.strip_suffix('/').unwrap_or(address);
     let is_start = address.is_empty();
-    let positions = if is_start {
-        vec![explorer.start()]
+    let (before, positions) = if is_start {
+        (explorer.start().describe(), vec![explorer.start()])
     } else {
-        explorer.follow(indices(address)?.strip_prefix(&[0])?)?.last()?.next()
+        let last = explorer.follow(indices(address)?.strip_prefix(&[0])?)?.pop()?;
+        (last.describe(), last.next())
     };
     let (properties, lanes) = (properties(explorer, search), explorer.model.lanes());
+    let mut steps: Vec<_> = positions.iter().map(Position::draw).collect();
+    for step in &mut steps {
+        PreVotes::alone(&before, step);
+    }
+    let names = text::names(&lanes, &before, &steps);
     let view = |(index, position): (usize, &Position)| {
-        let step = position.describe();
-        let state = text::of_state(&lanes, &step);
+        let (step, _) = &steps[index];
+        let state = text::of_state(&lanes, step);
         let mut view = json!({
             "state": state,
             "fingerprint": position.fingerprint.to_string(),
@@ -35,7 +42,7 @@ pub(super) fn respond(explorer: &Explorer, search: &SearchStatus, address: &str)
         });
         if !is_start {
             view["outcome"] = format!("{}\n\n{state}", step.action).into();
-            view["action"] = step.action.into();
+            view["action"] = names[index].as_str().into();
         }
         view
     };

@@ -2,7 +2,9 @@
 
 use std::fmt::Write as _;
 
-use kraftig_spec::model::{Lane, PathStep, brief};
+use kraftig_spec::model::{Drawing, Lane, PathStep, brief};
+
+use crate::bug_effect::differences;
 
 /// Formats a state: a line for each lane that is not empty. Nodes are identified by number.
 pub(super) fn of_state(lanes: &[Lane], step: &PathStep) -> String {
@@ -37,4 +39,37 @@ pub(super) fn of_step(lanes: &[Lane], before: &PathStep, after: &PathStep) -> St
         }
     }
     text
+}
+
+/// Formats the fields of a step's message and its rules, if the model has them.
+pub(super) fn of_reasons(Drawing { content, rules, .. }: &Drawing) -> String {
+    let content = (!content.is_empty()).then(|| format!("\nMessage: {content}\n"));
+    content.into_iter().chain(rules.iter().map(|rule| format!("\nRule: {rule}\n"))).collect()
+}
+
+/// Returns a different name for each step after `before`. Equal actions get what distinguishes
+/// them: their messages, or their results, or else a number.
+pub(super) fn names(
+    lanes: &[Lane],
+    before: &PathStep,
+    steps: &[(PathStep, Drawing)],
+) -> Vec<String> {
+    let mut names: Vec<_> = steps.iter().map(|(step, _)| step.action.clone()).collect();
+    let details: [&dyn Fn(usize) -> String; 3] = [
+        &|index| steps[index].1.content.clone(),
+        &|index| differences(lanes, before, &steps[index].0),
+        &|index| format!("choice {}", index + 1),
+    ];
+    for detail in details {
+        let extended = |(index, name): (usize, &String)| {
+            let mut namesakes = (0..names.len()).filter(|it| *it != index && names[*it] == *name);
+            if namesakes.any(|other| detail(other) != detail(index)) && !detail(index).is_empty() {
+                format!("{name} [{}]", detail(index))
+            } else {
+                name.clone()
+            }
+        };
+        names = names.iter().enumerate().map(extended).collect();
+    }
+    names
 }

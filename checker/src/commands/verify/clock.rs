@@ -1,6 +1,6 @@
-//! The time of `verify`, and its progress lines.
+//! The time of `verify`, and its line of progress.
 
-use std::io::Write as _;
+use std::io::{IsTerminal as _, Write as _, stderr};
 use std::time::{Duration, Instant};
 
 use kraftig_engine::{End, Limits, Stop};
@@ -59,8 +59,21 @@ impl Clock {
         self.limits.stop.within(self.usable / 20)
     }
 
-    /// Prints a line of progress to standard error.
+    /// Shows what happens now, in place of the previous line.
     pub(super) fn log(&self, text: &str) {
-        let _ = writeln!(std::io::stderr(), "{:>6.1} s  {text}", self.elapsed().as_secs_f64());
+        show(&format!("{:>4} s  {text}", self.elapsed().as_secs()));
+    }
+}
+
+impl Drop for Clock {
+    fn drop(&mut self) {
+        show("");
+    }
+}
+
+/// Overwrites the last line of a terminal, which has at least 80 columns.
+fn show(text: &str) {
+    if stderr().is_terminal() {
+        let _ = write!(stderr(), "\r{text:79.79}\r");
     }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::plan::MAIN_MODELS;
+use super::plan::{MAIN_MODELS, Method};
 use super::row::{Outcome, Row};
 use super::search::Searched;
 
@@ -44,7 +44,8 @@ fn rows_of_check(group: Vec<Searched>, nodes: u8) -> Vec<Row> {
 
 /// Returns a row for what none of these complete searches has checked, if there is anything.
 fn left_out(complete: &[&Searched], nodes: u8) -> Option<Row> {
-    let search = &complete.first()?.search;
+    // A second opinion repeats a part of the other searches.
+    let search = &complete.first().filter(|it| it.search.method != Method::Stateright)?.search;
     let mut properties = search.properties();
     properties.retain(|name| !complete.iter().any(|it| it.checked.contains(name)));
     let number = nodes.to_string();

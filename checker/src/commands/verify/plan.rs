@@ -12,16 +12,24 @@ pub(super) const MAIN_MODELS: [&str; 2] = ["quorum", "lifecycle"];
 /// its number of nodes.
 type Commands = &'static [(RangeInclusive<u8>, &'static str)];
 
-/// The searches that a clean verdict requires. They are small. Those with `--network` and `--with`
-/// are of the forms in which the real run is a path.
+/// The searches that a clean verdict requires. `docs/checking/checker.md` lists the known bugs of
+/// the quorum that they miss.
 const REQUIRED: Commands = &[
     (1..=1, "check quorum --nodes 1 --epochs 2 --values 1"),
-    (2..=2, "check quorum --nodes 2 --epochs 2 --values 1"),
-    (3..=5, "check quorum --nodes 3 --epochs 1 --values 1"),
+    (2..=2, "check quorum --nodes 2 --epochs 2 --values 1 --in-flight 1"),
+    (3..=5, "check quorum --nodes 3 --epochs 2 --values 1"),
+    (3..=5, "check quorum --nodes 3 --epochs 1 --values 2"),
+    (3..=5, "check quorum --nodes 3 --epochs 1 --values 1 --in-flight 1"),
+    (3..=5, "check quorum --nodes 3 --epochs 1 --values 1 --snapshots stored"),
+    (3..=5, "check quorum --nodes 3 --epochs 1 --values 0 --voters 3 --removes 1"),
+    (2..=5, "check quorum --nodes 2 --epochs 2 --values 0 --voters 2 --removes 1"),
+    (2..=5, "check quorum --nodes 2 --epochs 1 --values 0 --voters 2 --adds 1 --wipes 1"),
+    (2..=5, "check quorum --nodes 2 --epochs 1 --values 0 --snapshots stored --voters 1 --adds 1"),
     (4..=4, "check quorum --nodes 4 --epochs 1 --values 1 --assume-pre-votes"),
     (5..=5, "check quorum --nodes 5 --epochs 1 --values 0 --assume-pre-votes"),
-    (1..=1, "check quorum --nodes 1 --epochs 2 --values 1 --network bag"),
-    (2..=5, "check quorum --nodes 2 --epochs 1 --values 0 --crashes 0 --network bag"),
+    (1..=1, "check quorum --nodes 1 --epochs 2 --values 1 --engine stateright"),
+    (2..=2, "check quorum --nodes 2 --epochs 2 --values 1 --engine stateright"),
+    (3..=5, "check quorum --nodes 3 --epochs 1 --values 1 --engine stateright"),
     (1..=1, "live quorum --nodes 1 --faults 1 --values 1"),
     (2..=2, "live quorum --nodes 2 --faults 1 --values 1"),
     (3..=5, "live quorum --nodes 3 --faults 1 --values 0"),
@@ -30,7 +38,8 @@ const REQUIRED: Commands = &[
     (3..=3, "check lifecycle --brokers 3 --stops 1 --starts 1 --faults 0"),
     (4..=4, "check lifecycle --brokers 4 --stops 1 --starts 0 --faults 0"),
     (5..=5, "check lifecycle --brokers 5 --stops 1 --starts 0 --faults 0"),
-    (1..=5, "check lifecycle --brokers 1 --with offline,delays,other-partitions"),
+    (1..=5, "check lifecycle --brokers 1 --stops 1 --starts 1 --faults 1 --with offline"),
+    (2..=5, "check lifecycle --brokers 2 --stops 1 --starts 0 --faults 0 --with offline"),
     (1..=1, "live lifecycle --brokers 1 --stops 1 --starts 1 --faults 1"),
     (2..=5, "live lifecycle --brokers 2 --stops 1 --starts 1 --faults 0"),
 ];
@@ -44,20 +53,20 @@ const LARGER: Commands = &[
     (2..=2, "check quorum --nodes 2 --epochs 1 --values 1 --snapshots"),
     (2..=2, "check quorum --nodes 2 --epochs 3 --values 1"),
     (2..=2, "live quorum --nodes 2 --faults 2 --values 1"),
-    (3..=5, "check quorum --nodes 3 --epochs 1 --values 1 --snapshots"),
     (4..=5, "live quorum --nodes 4 --faults 0 --values 1"),
     (3..=5, "live lifecycle --brokers 3 --stops 1 --starts 0 --faults 0"),
     (5..=5, "check quorum --nodes 5 --epochs 1 --values 1 --assume-pre-votes"),
-    (3..=5, "check quorum --nodes 3 --epochs 2 --values 1"),
-    (2..=5, "live lifecycle --brokers 2 --stops 1 --starts 1 --faults 1"),
+    (3..=5, "check quorum --nodes 3 --epochs 2 --values 0 --crashes 0 --in-flight 1"),
     (3..=5, "live quorum --nodes 3 --faults 1 --values 1"),
     (2..=2, "check quorum --nodes 2 --epochs 3 --values 2"),
     (4..=4, "check quorum --nodes 4 --epochs 1 --values 1"),
-    (3..=5, "check lifecycle --brokers 3 --stops 1 --starts 1 --faults 1"),
     (3..=5, "check quorum --nodes 3 --epochs 1 --values 1 --voters 2 --adds 1 --removes 1"),
     (3..=5, "check quorum --nodes 3 --epochs 2 --values 1 --snapshots"),
     (3..=5, "check quorum --nodes 3 --epochs 2 --values 2"),
     (3..=5, "live quorum --nodes 3 --faults 1 --values 0 --voters 2 --adds 1 --removes 1"),
+    (2..=5, "live lifecycle --brokers 2 --stops 1 --starts 1 --faults 1"),
+    (3..=5, "check quorum --nodes 3 --epochs 2 --values 0 --in-flight 1"),
+    (3..=5, "check lifecycle --brokers 3 --stops 1 --starts 1 --faults 1"),
     (3..=5, "check quorum --nodes 3 --epochs 3 --values 1"),
     (3..=5, "check quorum --nodes 3 --epochs 4 --values 0"),
     (3..=5, "live quorum --nodes 3 --faults 2 --values 0"),
@@ -73,6 +82,8 @@ const KNOWN_BUGS: [(&str, &str); 4] = [
     ("stops-before-others-know", "check lifecycle --brokers 2 --faults 0"),
     ("pause-never-ends", "live lifecycle --brokers 2 --faults 0"),
 ];
+
+const BY_STATERIGHT: &str = " --engine stateright";
 
 /// A step of `verify`.
 pub enum Task {
@@ -96,6 +107,8 @@ pub struct Search {
 pub(super) enum Method {
     /// All states, as with `check`.
     Safety,
+    /// The same with the checker of Stateright.
+    Stateright,
     /// Random walks, as with `check --swarm`.
     Walks,
     /// All fair behaviours, as with `live`.
@@ -132,7 +145,11 @@ impl Search {
     pub fn parse(command: &str, purpose: Purpose) -> Self {
         let (name, rest) = command.split_once(' ').expect("a command has a model");
         let (model, flags) = rest.split_once(' ').expect("a command has flags");
-        let method = if name == "live" { Method::Liveness } else { Method::Safety };
+        let (method, flags) = match flags.strip_suffix(BY_STATERIGHT) {
+            Some(bounds) => (Method::Stateright, bounds),
+            None if name == "live" => (Method::Liveness, flags),
+            None => (Method::Safety, flags),
+        };
         Self::new(catalog::named(model), method, flags, purpose)
     }
 
@@ -142,7 +159,7 @@ impl Search {
         let mut words = vec![name, self.model.name];
         words.extend(self.flags.split_whitespace());
         words.extend(self.mutant.into_iter().flat_map(|name| ["--mutant", name]));
-        words.join(" ")
+        words.join(" ") + if self.method == Method::Stateright { BY_STATERIGHT } else { "" }
     }
 
     /// Returns the model's properties of the kind that this search checks.
@@ -158,6 +175,7 @@ impl Search {
         match (self.purpose, self.method) {
             (Purpose::KnownBug, _) => "known bug",
             (_, Method::Safety | Method::Walks) => "safety",
+            (_, Method::Stateright) => "by Stateright",
             (_, Method::Liveness) => "liveness",
         }
     }
@@ -168,8 +186,8 @@ pub fn core_bug(name: &str) -> Option<&'static str> {
     catalog::ALL.iter().find_map(|model| model.mutant(name).ok())
 }
 
-/// Returns the tasks. Those that a clean verdict requires are first. The real run is among them, so
-/// that its nodes do not compete with a search, and that the larger searches can use all time.
+/// Returns the tasks. The real run is first, so that a slow machine does not lose it; only the
+/// search for an injected bug precedes it. The searches that a clean verdict requires follow.
 pub fn tasks(
     nodes: u8,
     with_all_models: bool,
@@ -179,16 +197,12 @@ pub fn tasks(
         let commands = commands.iter().filter(move |(range, _)| range.contains(&nodes));
         commands.map(move |(_, command)| Search::parse(command, purpose))
     };
-    let mut before = Vec::new();
-    if let Some(mutant) = mutant {
-        before.extend(search_that_shows(mutant)?);
-    }
-    before.extend(selected(REQUIRED, Purpose::Required));
-    before.extend(KNOWN_BUGS.map(|(name, command)| Search {
+    let before = mutant.map(search_that_shows).transpose()?.flatten();
+    let mut after: Vec<_> = selected(REQUIRED, Purpose::Required).collect();
+    after.extend(KNOWN_BUGS.map(|(name, command)| Search {
         mutant: Some(name),
         ..Search::parse(command, Purpose::KnownBug)
     }));
-    let mut after = Vec::new();
     if with_all_models {
         for model in other_models() {
             after.extend(with_default_bounds(model)?);
@@ -213,7 +227,7 @@ pub(super) fn other_models() -> impl Iterator<Item = &'static Model> {
 /// Returns the random walks, whose bounds are too large for a complete search.
 fn walks(nodes: u8) -> [Search; 2] {
     let commands = [
-        format!("check quorum --nodes {nodes} --epochs 5 --values 3"),
+        format!("check quorum --nodes {nodes} --epochs 5 --values 3 --in-flight 2"),
         format!("check lifecycle --brokers {nodes} --stops 5 --starts 5 --faults 10"),
     ];
     commands.map(|it| Search { method: Method::Walks, ..Search::parse(&it, Purpose::Additional) })

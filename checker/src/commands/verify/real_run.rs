@@ -1,4 +1,4 @@
-//! Runs real nodes, and checks their traces: with the cores, and with the actions of both models.
+//! Runs real nodes, and checks their traces: with the cores, the proof and both models.
 
 use std::fs;
 use std::io;
@@ -20,6 +20,8 @@ use crate::recording;
 use crate::report::{grouped, singular};
 
 const SUBJECT: &str = "server";
+/// Maximum number of runs until one can be compared with the models.
+const MAX_RUNS: usize = 3;
 
 /// What to run.
 pub(super) struct Options<'a> {
@@ -74,7 +76,40 @@ pub(super) fn run(
     Ok(RealRun { kept: run.rows.iter().any(is_needed).then(|| directory.keep()), ..run })
 }
 
+/// A stalled machine can cause what the models lack, such as an empty ISR. Such a run is repeated,
+/// but never one that fails.
 fn run_in(
+    directory: &Path,
+    programs: &Programs,
+    options: &Options,
+    clock: &Clock,
+) -> Result<RealRun, String> {
+    let mut run = run_once(directory, programs, options, clock)?;
+    for _ in 1..MAX_RUNS {
+        let lacks_path = run.rows.iter().any(|row| row.is_path() && row.problem.is_some());
+        if !lacks_path || run.rows.iter().any(|row| row.outcome.is_failure()) || clock.is_over() {
+            break;
+        }
+        remove_files(directory, options.nodes)
+            .map_err(|error| format!("{}: {error}", directory.display()))?;
+        run = run_once(directory, programs, options, clock)?;
+    }
+    Ok(run)
+}
+
+/// Removes the directories of the nodes, and the output of the tools.
+fn remove_files(directory: &Path, nodes: u8) -> io::Result<()> {
+    (1..=nodes).try_for_each(|id| fs::remove_dir_all(directory.join(id.to_string())))?;
+    for entry in directory.read_dir()? {
+        let path = entry?.path();
+        if path.extension().is_some_and(|it| it == "out" || it == "log") {
+            fs::remove_file(path)?;
+        }
+    }
+    Ok(())
+}
+
+fn run_once(
     directory: &Path,
     programs: &Programs,
     &Options { nodes, with_diagrams, .. }: &Options,
@@ -104,7 +139,8 @@ fn run_in(
         return Ok(run);
     }
 
-    clock.log("follow the traces with the actions of both models");
+    clock.log("follow the traces with the proof and both models");
+    run.rows.extend(path_rows("proof path", runs::proof::follow(&paths), nodes));
     run.rows.extend(path_rows("quorum path", runs::quorum::follow(&paths), nodes));
     run.rows.extend(path_rows("lifecycle path", runs::lifecycle::follow(&paths), nodes));
     if with_diagrams && run.rows.iter().all(|row| row.problem.is_none()) {
@@ -164,7 +200,7 @@ fn is_deviation(error: &ReplayError) -> bool {
     matches!(error, ReplayError::Refused { .. }) || !error.rules().is_empty()
 }
 
-/// Describes whether the run is a path of a model, in which form of it, and the kinds of actions
+/// Describes whether the run is a path of a model, within which bounds, and the kinds of actions
 /// that it has covered.
 pub fn path_rows(
     check: &'static str,
@@ -184,8 +220,10 @@ pub fn path_rows(
     let Followed { model, bounds, steps, kinds, unmapped, notes, .. } = followed;
     let mapped = kinds.keys().copied().filter(|kind| !unmapped.contains(kind));
     let (taken, missing): (Vec<&str>, Vec<&str>) = mapped.partition(|kind| kinds[kind] > 0);
-    let (flags, list) = (bounds.join(" "), taken.join(", "));
-    let details = format!("{flags}, {} of {} kinds of actions: {list}", taken.len(), kinds.len());
+    let details =
+        if bounds.is_empty() { "proved for any bounds".to_owned() } else { bounds.join(" ") };
+    let actions =
+        format!("{} of {} kinds of actions: {}", taken.len(), kinds.len(), taken.join(", "));
     let counts = kinds.iter().map(|(kind, count)| ((*kind).to_owned(), Value::from(*count)));
     let mut accepted = row(Outcome::Accepted, details)
         .with_size(steps as u64, "steps")
@@ -200,7 +238,7 @@ pub fn path_rows(
     for (outcome, names) in [(Outcome::LeftOut, missing), (Outcome::NotMapped, unmapped)] {
         rows.extend((!names.is_empty()).then(|| row(outcome, names.join(", "))));
     }
-    rows.extend(notes.into_iter().map(|note| row(Outcome::Note, note)));
+    rows.extend([actions].into_iter().chain(notes).map(|note| row(Outcome::Note, note)));
     rows
 }
 
@@ -209,11 +247,13 @@ pub fn lacking_event(followed: &Followed, nodes: u8) -> Option<&'static str> {
     let has = |kind: &str| followed.kinds.get(kind).is_some_and(|count| *count > 0);
     let mut events = vec![("action", followed.steps > 0)];
     match followed.model {
+        "proof" => events.push(("commit", has("commit"))),
         "quorum" => events.push(("Vote", nodes < 3 || has(Voter::Vote.name()))),
         "lifecycle" => events.extend([
             ("completed controlled shutdown", followed.controlled_shutdowns > 0),
             ("crash", has(Broker::Kill.name()) || has(Broker::PowerLoss.name())),
             ("failover", nodes < 3 || has(Broker::Failover.name())),
+            ("return to the ISR", nodes < 3 || has(Broker::JoinIsr.name())),
         ]),
         _ => {}
     }

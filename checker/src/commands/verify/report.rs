@@ -5,13 +5,14 @@ use std::path::PathBuf;
 
 use serde_json::{Value, json};
 
-use super::row::Row;
+use super::conclusion;
+use super::row::{Outcome, Row};
 use crate::counterexample::{Counterexample, text_of_all};
 use crate::html::verify::{Check, of_verify};
 use crate::report::{Verdict, line, milliseconds};
 
 /// Width of the column of details, unless they have no comma at which a line can end.
-const DETAILS_WIDTH: usize = 64;
+const DETAILS_WIDTH: usize = 80;
 
 pub(super) struct Report {
     pub(super) verdict: Verdict,
@@ -30,12 +31,17 @@ pub(super) struct Report {
 
 impl Report {
     pub(super) fn text(&self) -> String {
-        let mut text = format!("\n{}{}\n", text_of_all(&self.counterexamples), table(&self.rows));
+        let mut text =
+            format!("{}{}\n", text_of_all(&self.counterexamples), table(&condensed(&self.rows)));
         line(&mut text, "time", &format!("{:.1} s", self.seconds));
         if let Some(traces) = &self.traces {
             line(&mut text, "traces", &traces.display().to_string());
         }
-        text + &self.verdict.text()
+        text += self.verdict.text().trim_start();
+        for (name, sentence) in conclusion::lines(&self.rows) {
+            line(&mut text, name, &sentence);
+        }
+        text
     }
 
     pub(super) fn json(&self) -> Value {
@@ -69,6 +75,27 @@ impl Report {
             if self.counterexamples.is_empty() { &self.diagrams } else { &self.counterexamples };
         of_verify(&self.verdict, &checks, self.traces.as_deref(), paths)
     }
+}
+
+/// Returns the rows for one screen: without details, and with one row for the successful searches
+/// of each check.
+fn condensed(rows: &[Row]) -> Vec<Row> {
+    let name = |row: &Row| (row.subject, row.check, row.outcome);
+    let groups = rows.chunk_by(|one, other| name(one) == name(other) && one.outcome.is_success());
+    let merged = |group: &[Row]| {
+        let largest = group.iter().max_by_key(|row| row.size).expect("a group has a row");
+        let details = match (group.len(), largest.outcome) {
+            (1, _) => return largest.clone(),
+            (_, Outcome::Found) => {
+                let bugs = group.iter().filter_map(|row| row.details.split(':').next());
+                bugs.collect::<Vec<_>>().join(", ")
+            }
+            (count, _) => format!("{} and {} smaller", largest.details, count - 1),
+        };
+        let states = group.iter().filter_map(|row| row.size).map(|(states, _)| states).sum();
+        Row { details, ..largest.clone() }.with_size(states, "states")
+    };
+    groups.map(merged).filter(|row| !row.is_detail()).collect()
 }
 
 pub fn table(rows: &[Row]) -> String {

@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 use crate::report::{grouped, singular};
 
 /// The result of one check.
+#[derive(Clone)]
 pub struct Row {
     /// The name of a model, or `server`.
     pub subject: &'static str,
@@ -93,6 +94,19 @@ impl Row {
     pub(super) fn with_field(mut self, name: &str, value: Value) -> Self {
         self.fields.insert(name.to_owned(), value);
         self
+    }
+
+    pub(super) fn is_search(&self) -> bool {
+        self.fields.contains_key("bounds")
+    }
+
+    pub(super) fn is_path(&self) -> bool {
+        self.check.ends_with(" path")
+    }
+
+    /// Whether this is a remark on a path, which only JSON and HTML have.
+    pub(super) fn is_detail(&self) -> bool {
+        self.is_path() && self.size.is_none() && self.problem.is_none()
     }
 
     /// Formats the size with its unit.

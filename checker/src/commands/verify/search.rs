@@ -9,6 +9,7 @@ use super::clock::{Clock, INTERRUPTION};
 use super::plan::{Method, Purpose, Search};
 use super::row::{Outcome, Row};
 use crate::catalog::{Changes, Instance, LiveInstance};
+use crate::commands::check::search_with_stateright;
 use crate::counterexample::Counterexample;
 use crate::erased::AnyModel;
 use crate::report::liveness::LiveReport;
@@ -54,6 +55,13 @@ pub(super) fn run(search: &Search, clock: &Clock) -> Result<Searched, String> {
     let explored = match instantiate(search)? {
         Instantiated::Safety(instance, correct) if search.method == Method::Walks => {
             walk(instance, correct.as_ref(), clock)?
+        }
+        Instantiated::Safety(Instance { subject, model }, _)
+            if search.method == Method::Stateright =>
+        {
+            let (report, end) = search_with_stateright(model, clock.limits())?;
+            let (verdict, count) = (report.verdict, report.unique);
+            Explored { subject, verdict, count, end, counterexamples: Vec::new() }
         }
         Instantiated::Safety(instance, correct) => check(instance, correct.as_ref(), clock)?,
         Instantiated::Liveness(LiveInstance { subject, check }) => {
@@ -135,7 +143,7 @@ pub fn row(search: &Search, explored: &Explored) -> Row {
     let Explored { subject, verdict, count, end, counterexamples } = explored;
     let (unit, seeds) = match search.method {
         Method::Walks => ("walks", format!(" --swarm 0..{count} --depth {WALK_DEPTH}")),
-        Method::Safety | Method::Liveness => ("states", String::new()),
+        Method::Safety | Method::Stateright | Method::Liveness => ("states", String::new()),
     };
     let command = format!("kraftig-check {}{seeds}", search.command());
     let bounds = match search.flags.as_str() {

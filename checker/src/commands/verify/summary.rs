@@ -115,9 +115,6 @@ pub fn verdict(rows: &[Row], nodes: u8, mutant: Option<&str>, is_interrupted: bo
         return Verdict::new("vacuous", &missed, 4);
     }
     let run = singular(&format!("a real run of {nodes} nodes"));
-    let sentence = format!(
-        "the checked properties hold within these bounds; {run} is a path of both models in their \
-         forms with single messages, which are searched within smaller bounds"
-    );
+    let sentence = format!("the checked properties hold within these bounds, and in {run}");
     Verdict::new("clean", &sentence, 0)
 }

@@ -6,9 +6,10 @@ use kraftig_spec::model::lifecycle::{Action, Delivery, Message, State, Work};
 use super::brokers::{Broker, Change, Ending, Step};
 use super::decisions::{Controller, Decision, Input, Received};
 use super::offsets::compared;
+use super::partition::Growth;
 use super::path::{Difference, Path, same};
 use super::requests::Exchange;
-use super::two_late_requests;
+use super::{two_late_requests, unmapped};
 use crate::runs::{NotFollowed, Place};
 
 impl Path {
@@ -126,6 +127,13 @@ impl Path {
             Input::Expiry(id) => vec![Action::Expire(id), Action::Isolate(id)],
             Input::Unregister(id) => vec![Action::Unregister(id)],
             Input::Failover => vec![Action::Failover],
+            Input::Partition(Growth::Creation { leader }) => vec![Action::CreatePartition(leader)],
+            Input::Partition(Growth::Join { leader, follower }) => {
+                if !self.state.replicates(leader) || !self.state.replicates(follower) {
+                    return Err(unmapped(&decision.place, "an AlterPartition after its process"));
+                }
+                vec![Action::JoinIsr(follower)]
+            }
         };
         self.take(&decision.place, &candidates, &|state| {
             if let Some(Received { broker, response, .. }) = response {
@@ -166,5 +174,6 @@ fn same_controller(state: &State, traced: &Controller) -> Result<(), Difference>
     for (id, registration) in (0_u8..).zip(&traced.registrations) {
         same(&format!("for broker {}", id + 1), &state.registration(id), registration)?;
     }
+    same("the partition", &state.leaders(), &traced.leaders)?;
     same("the end of the metadata log", &state.metadata_end(), &traced.metadata_end)
 }

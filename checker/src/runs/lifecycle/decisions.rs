@@ -2,11 +2,12 @@
 
 use kraftig_replay::controller::TracedDecision;
 use kraftig_spec::controller::{ErrorCode, Event, Response as Real};
-use kraftig_spec::model::lifecycle::{Registration, Response};
+use kraftig_spec::model::lifecycle::{Leaders, Registration, Response};
 use kraftig_spec::types::{NodeId, Offset};
 
 use super::brokers::{Broker, accepted};
 use super::offsets::Offsets;
+use super::partition::{Growth, Selected};
 use super::requests::{Arrival, Content, assign};
 use super::unmapped;
 use crate::runs::{NotFollowed, Place};
@@ -15,7 +16,7 @@ use crate::runs::{NotFollowed, Place};
 #[derive(Default)]
 pub(super) struct Decisions {
     pub(super) mapped: Vec<Decision>,
-    /// The number of decisions that change no registration, such as those on topics.
+    /// The number of decisions that change nothing that is compared.
     pub(super) others: usize,
     /// The number of decisions that were lost at a failover.
     pub(super) lost: usize,
@@ -36,6 +37,20 @@ pub(super) enum Input {
     Expiry(u8),
     Unregister(u8),
     Failover,
+    Partition(Growth),
+}
+
+impl Input {
+    /// Whether the decision is about this broker.
+    pub(super) fn concerns(self, id: u8) -> bool {
+        match self {
+            Self::Request(Received { broker, .. })
+            | Self::Expiry(broker)
+            | Self::Unregister(broker) => broker == id,
+            Self::Partition(Growth::Join { leader, follower }) => [leader, follower].contains(&id),
+            Self::Partition(Growth::Creation { .. }) | Self::Failover => false,
+        }
+    }
 }
 
 /// A request, and the response of a decision on it.
@@ -53,6 +68,7 @@ pub(super) struct Received {
 pub(super) struct Controller {
     pub(super) metadata_end: Offset,
     pub(super) registrations: Vec<Option<Registration>>,
+    pub(super) leaders: Leaders,
 }
 
 pub(super) fn place_of(decision: &TracedDecision) -> Place {
@@ -64,11 +80,13 @@ impl Decisions {
     pub(super) fn of(
         history: &[TracedDecision],
         offsets: &Offsets,
+        partition: Option<&Selected>,
         brokers: &mut [Broker],
     ) -> Result<Self, NotFollowed> {
         let mut decisions = Self::default();
         let registrations = vec![None; brokers.len()];
-        let mut state = Controller { metadata_end: Offset(1), registrations };
+        let mut state =
+            Controller { metadata_end: Offset(1), registrations, leaders: Leaders::default() };
         for decision in history {
             let TracedDecision { event, result, records, is_lost, image, sessions, .. } = decision;
             // A rejection is sent before the earlier records are committed.
@@ -82,14 +100,19 @@ impl Decisions {
                 };
                 let end = if *is_lost { records.start } else { records.end };
                 let registrations = brokers.iter().map(registration).collect();
-                Controller { metadata_end: offsets.end(end), registrations }
+                let leaders = partition.map(|it| it.leaders(image)).unwrap_or_default();
+                Controller { metadata_end: offsets.end(end), registrations, leaders }
             } else {
                 state.clone()
             };
             let place = place_of(decision);
-            match input(decision, offsets, brokers)? {
+            let growth = || Growth::of(&state.leaders, &after.leaders).map(Input::Partition);
+            match input(decision, offsets, brokers)?.or_else(growth) {
                 Some(input) => {
-                    let first_record = (!records.is_empty() && !is_lost).then_some(records.start);
+                    // The model's brokers do not replay the partition.
+                    let is_replayed = !is_lost && !matches!(input, Input::Partition(_));
+                    let first_record =
+                        (is_replayed && !records.is_empty()).then_some(records.start);
                     decisions.mapped.push(Decision {
                         place,
                         input,
@@ -99,7 +122,7 @@ impl Decisions {
                 }
                 None if after == state => decisions.others += 1,
                 None => {
-                    let why = format!("{event:?} changes the registrations to {after:?}");
+                    let why = format!("{event:?} changes the controller to {after:?}");
                     return Err(NotFollowed::NotAllowed { place, why });
                 }
             }

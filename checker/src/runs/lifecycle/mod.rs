@@ -6,6 +6,7 @@
 //! |---|---|
 //! | `offsets.rs` | real offsets, broker epochs and cores as those of the model |
 //! | `brokers.rs`, `decisions.rs` | the steps of the processes, and the decisions of the controllers |
+//! | `partition.rs` | the real partition that is the model's |
 //! | `requests.rs` | which decision belongs to which request |
 //! | `order.rs` | one order of all steps and decisions |
 //! | `actions.rs` | the actions for each of them, and what is compared afterwards |
@@ -16,6 +17,7 @@ pub mod brokers;
 mod decisions;
 mod offsets;
 mod order;
+mod partition;
 mod path;
 mod requests;
 
@@ -34,11 +36,11 @@ use super::{Followed, NotFollowed, Place, Run};
 use brokers::{Broker, Change};
 use decisions::{Decisions, Input, place_of};
 use offsets::Offsets;
+use partition::Selected;
 use path::Path;
 
-/// The model's own partition is never created, and a probe is mapped to the end of a session.
-const UNMAPPED: [ActionKind; 3] =
-    [ActionKind::CreatePartition, ActionKind::JoinIsr, ActionKind::Probe];
+/// A probe is mapped to the end of a session.
+const UNMAPPED: [ActionKind; 1] = [ActionKind::Probe];
 
 /// Requires that a run is a path of the model. `traces` are those of all nodes from their first
 /// start to their end, as for `kraftig-check replay`.
@@ -60,6 +62,8 @@ pub fn run(traces: &[PathBuf]) -> Result<Run<LifecycleModel>, NotFollowed> {
 pub struct Cluster {
     brokers: Vec<Broker>,
     decisions: Decisions,
+    /// Which partition is the model's, and why others are not.
+    partition_notes: Vec<String>,
 }
 
 impl Cluster {
@@ -78,15 +82,16 @@ impl Cluster {
         if brokers.is_empty() {
             return Err(NotFollowed::Unmapped("the traces have no broker lifecycle".to_owned()));
         }
-        let decisions = Decisions::of(&history, &offsets, &mut brokers)?;
-        Ok(Self { brokers, decisions })
+        let (partition, partition_notes) = Selected::among(&history, &brokers);
+        let decisions = Decisions::of(&history, &offsets, partition.as_ref(), &mut brokers)?;
+        Ok(Self { brokers, decisions, partition_notes })
     }
 
     /// Returns bounds without limits, with the switches that the run needs.
     pub fn widest_bounds(&self) -> Bounds {
         let mut steps = self.brokers.iter().flat_map(|broker| &broker.steps);
         let mut inputs = self.decisions.mapped.iter().map(|decision| decision.input);
-        let mut with = vec![Switch::Offline, Switch::Delays, Switch::OtherPartitions];
+        let mut with = vec![Switch::Offline];
         if self.brokers.iter().any(|broker| broker.has_self_fencing) {
             with.push(Switch::SelfFencing);
         }
@@ -119,7 +124,7 @@ impl Cluster {
                 controlled_shutdowns += 1;
             }
         }
-        let Bounds { brokers, stops, starts, faults, with } = bounds_of(path);
+        let Bounds { brokers, stops, starts, faults, with } = path.used;
         let flags = format!(
             "--brokers {brokers} --stops {stops} --starts {starts} --faults {faults} --with {with}"
         );
@@ -135,11 +140,10 @@ impl Cluster {
     }
 
     fn notes(&self) -> Vec<String> {
-        let mut notes =
-            vec!["partitions count only by whether a stopping broker leads one".to_owned()];
+        let mut notes = self.partition_notes.clone();
         let idle_events: usize = self.brokers.iter().map(|broker| broker.idle_events).sum();
         for (count, what) in [
-            (self.decisions.others, "decisions that change no registration"),
+            (self.decisions.others, "decisions on other subjects"),
             (self.decisions.lost, "decisions that were lost at a failover"),
             (idle_events, "events that change no compared field of a broker"),
         ] {

@@ -5,7 +5,7 @@
 
 use kraftig_spec::model::lifecycle::Delivery;
 
-use super::brokers::{Broker, Step};
+use super::brokers::{Broker, Change, Step};
 use super::decisions::{Decision, Input, Received};
 use super::path::Path;
 use super::requests::Exchange;
@@ -78,9 +78,20 @@ impl<'a> Order<'a> {
         (self.is_possible(id, step) && self.abandoned(id, step).is_none()).then_some(step)
     }
 
+    /// Whether a step ends a broker's replicas, although the next decision on it is that the ISR
+    /// grows.
+    fn ends_too_early(&self, id: u8, step: &Step) -> bool {
+        let mut inputs = self.decisions[self.decided..].iter().map(|decision| decision.input);
+        matches!(step.change, Change::StopServing | Change::End { .. })
+            && matches!(inputs.find(|input| input.concerns(id)), Some(Input::Partition(_)))
+    }
+
     fn advance_all(&mut self) -> Result<(), NotFollowed> {
         for id in 0..self.brokers.len() as u8 {
-            while let Some(step) = self.ready_step(id).filter(|step| step.is_traced()) {
+            while let Some(step) = self
+                .ready_step(id)
+                .filter(|step| step.is_traced() && !self.ends_too_early(id, step))
+            {
                 self.step(id, step)?;
             }
         }
@@ -126,7 +137,7 @@ impl<'a> Order<'a> {
                     self.step(id, end)?;
                 }
             }
-            Input::Unregister(_) | Input::Failover => {}
+            Input::Unregister(_) | Input::Failover | Input::Partition(_) => {}
         }
         self.path.decide(decision, delivery)
     }

@@ -1,5 +1,5 @@
-//! Follows the traces of static voters with the model `quorum`, whose network is a bag of single
-//! messages.
+//! Follows the traces of static voters with the model `quorum`, whose network then holds back every
+//! message.
 //!
 //! `steps` reads the steps of each voter and translates its states, `order` puts the steps of all
 //! voters into one order, and `path` takes the model's actions for them.
@@ -12,11 +12,10 @@ pub mod steps;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use kraftig_replay::quorum::group;
-use kraftig_replay::{ReplayError, Traces};
-use kraftig_spec::model::quorum::{Action, ActionKind, Encoded, Network, UnboundedModel, World};
+use kraftig_spec::model::quorum::{Action, ActionKind, Encoded, UnboundedModel, World};
 use kraftig_spec::types::NodeId;
 
+use super::quorum_trace::NodeTrace;
 use super::{Followed, NotFollowed, Run};
 use steps::Step;
 
@@ -63,19 +62,15 @@ pub struct Cluster {
 impl Cluster {
     /// Reads the traces of the quorum.
     pub fn read(traces: &[PathBuf]) -> Result<Self, NotFollowed> {
-        let unreadable = |error: ReplayError| NotFollowed::Unreadable(error.to_string());
         let unmapped = |why: &str| NotFollowed::Unmapped(why.to_owned());
         let mut files = BTreeMap::new();
         let mut voters = None;
-        for node in group(&Traces::find(traces).map_err(unreadable)?.quorum).map_err(unreadable)? {
-            let config = steps::first_config(&node[0])?;
+        for node in NodeTrace::find(traces)? {
+            let config = &node.config;
             if config.voters.is_fixed() && config.voters.has(config.local.id) {
                 voters = Some(config.voters.ids().collect::<Vec<_>>());
             }
             files.insert(config.local.id, node);
-        }
-        if files.is_empty() {
-            return Err(unmapped("there is no trace of the quorum"));
         }
         let voters = voters.ok_or_else(|| {
             unmapped("no trace is that of a static voter, and dynamic voters have no mapping")
@@ -84,10 +79,10 @@ impl Cluster {
         let model = model.ok_or_else(|| unmapped("there are more voters than the model has"))?;
         let mut all = Vec::new();
         for voter in &voters {
-            let Some(files) = files.remove(voter) else {
+            let Some(trace) = files.remove(voter) else {
                 return Err(unmapped(&format!("the trace of voter {voter} is missing")));
             };
-            all.push(steps::read(&voters, *voter, &files)?);
+            all.push(steps::read(&voters, &trace)?);
         }
         Ok(Self { model, voters, observers: files.into_keys().collect(), steps: all })
     }
@@ -100,18 +95,19 @@ impl Cluster {
     ) -> Result<Followed, NotFollowed> {
         let mut kinds: BTreeMap<&'static str, usize> = BTreeMap::new();
         kinds.extend(ActionKind::ALL.map(|kind| (kind.name(), 0)));
+        let mut in_flight = 0;
         let mut count = |action: Action, world: &World| {
+            in_flight = world.messages.len().max(in_flight);
             *kinds.entry(action.kind().name()).or_default() += 1;
             visit(action, world);
         };
         let lost_refusals = path::follow(model, &order::merge(&self.steps)?, &mut count)?;
         let epochs = self.steps.iter().flatten().map(|step| step.state.election().epoch).max();
         let bounds = format!(
-            "--nodes {} --epochs {} --values {} --network {}",
+            "--nodes {} --epochs {} --values {} --in-flight {in_flight}",
             self.voters.len(),
             epochs.unwrap_or_default(),
             kinds[ActionKind::Propose.name()],
-            Network::Bag.name()
         );
         Ok(Followed {
             model: "quorum",

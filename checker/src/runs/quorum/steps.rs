@@ -2,11 +2,8 @@
 //! must return the traced effects.
 
 use std::collections::VecDeque;
-use std::fs::File;
-use std::io::{self, BufRead, BufReader};
-use std::path::{Path, PathBuf};
 
-use kraftig_replay::quorum::{parse_line, sender};
+use kraftig_replay::quorum::sender;
 use kraftig_spec::model::quorum::{ActionKind, Projection, UnboundedModel};
 use kraftig_spec::quorum::trace::TraceRecord;
 use kraftig_spec::quorum::{
@@ -15,6 +12,7 @@ use kraftig_spec::quorum::{
 };
 use kraftig_spec::types::{NodeId, Offset};
 
+use crate::runs::quorum_trace::{ACCIDENT, NodeTrace, unmapped};
 use crate::runs::{NotFollowed, Place};
 
 /// Maximum number of batches that a voter appends. Each action of the model copies whole logs, so
@@ -22,7 +20,6 @@ use crate::runs::{NotFollowed, Place};
 const MAX_BATCHES: usize = 2000;
 
 const SNAPSHOT: &str = "a snapshot";
-const ACCIDENT: &str = "a disk that has lost data, or a node of another history";
 
 /// A start or an event of a voter. Ids of nodes outside of traced messages are those of the model.
 pub(super) struct Step {
@@ -64,24 +61,11 @@ pub(super) struct Reply {
     pub(super) projected: Response<()>,
 }
 
-/// Returns the configuration in the first line of a trace.
-pub(super) fn first_config(file: &Path) -> Result<Config, NotFollowed> {
-    let line = lines(file)?.next().transpose().map_err(|error| unreadable(file, &error))?;
-    match parse_line(&line.unwrap_or_default()) {
-        Ok(TraceRecord::Start { config, .. }) => Ok(config),
-        _ => Err(NotFollowed::Unmapped(format!("{} does not begin with a start", file.display()))),
-    }
-}
-
-/// Reads the traces of one of the voters, the oldest first.
-pub(super) fn read(
-    voters: &[NodeId],
-    node: NodeId,
-    files: &[PathBuf],
-) -> Result<Vec<Step>, NotFollowed> {
+/// Reads the traces of one of the voters.
+pub(super) fn read(voters: &[NodeId], trace: &NodeTrace) -> Result<Vec<Step>, NotFollowed> {
     let mut reader = Reader {
         voters,
-        place: Place { node, file: PathBuf::new(), line: 0 },
+        place: trace.beginning(),
         state: None,
         batch_ends: Vec::new(),
         appended: 0,
@@ -89,32 +73,14 @@ pub(super) fn read(
         ends_before_write: None,
         steps: Vec::new(),
     };
-    let mut torn = None;
-    for file in files {
-        reader.place.file.clone_from(file);
-        for (number, line) in (1..).zip(lines(file)?) {
-            reader.place.line = number;
-            // Only a crash leaves an incomplete line, so a start follows it.
-            match (parse_line(&line.map_err(|error| unreadable(file, &error))?), torn.take()) {
-                (Ok(TraceRecord::Start { config, restored }), _) => {
-                    reader.start(config, restored)?;
-                }
-                (_, Some(why)) => return Err(NotFollowed::Unreadable(why)),
-                (Ok(record), None) => reader.record(record)?,
-                (Err(error), None) => torn = Some(format!("{}: {error}", reader.place)),
-            }
+    trace.read(|place, record| {
+        reader.place = place;
+        match record {
+            TraceRecord::Start { config, restored } => reader.start(config, restored),
+            record => reader.record(record),
         }
-    }
+    })?;
     Ok(reader.steps)
-}
-
-fn lines(file: &Path) -> Result<io::Split<BufReader<File>>, NotFollowed> {
-    let opened = File::open(file).map_err(|error| unreadable(file, &error))?;
-    Ok(BufReader::new(opened).split(b'\n'))
-}
-
-fn unreadable(file: &Path, error: &io::Error) -> NotFollowed {
-    NotFollowed::Unreadable(format!("{}: {error}", file.display()))
 }
 
 /// Returns a request in the form that its sender and its receiver have in common.
@@ -152,7 +118,7 @@ impl Reader<'_> {
     }
 
     fn unmapped(&self, what: &str) -> NotFollowed {
-        NotFollowed::Unmapped(format!("{}: there is no mapping for {what}", self.place))
+        unmapped(&self.place, what)
     }
 
     fn not_allowed(&self, why: String) -> NotFollowed {
@@ -255,9 +221,6 @@ impl Reader<'_> {
                 Input::Response { from, request: without_parking(request), response }
             }
             Event::ChangeVoters { .. } | Event::UpgradeVoters { .. } => {
-                if effects.iter().any(|effect| matches!(effect, Effect::Append { .. })) {
-                    return Err(self.unmapped("dynamic voters"));
-                }
                 Input::Ignored("a rejected change of the voters")
             }
             Event::SnapshotTaken { .. } | Event::Clean { .. } => {
@@ -314,6 +277,9 @@ impl Reader<'_> {
                 }
                 _ => {}
             }
+        }
+        if !state.log().voters.is_empty() {
+            return Err(self.unmapped("dynamic voters"));
         }
         if self.appended > MAX_BATCHES {
             return Err(self.unmapped(&format!("more than {MAX_BATCHES} batches")));

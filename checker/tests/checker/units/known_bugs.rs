@@ -1,5 +1,9 @@
 //! Tests of `known_bugs`.
 
+use std::fs;
+use std::path::Path;
+
+use kraftig_checker::catalog::Changes;
 use kraftig_checker::known_bugs::{Bug, Expected, Row, Rows};
 
 #[test]
@@ -33,4 +37,32 @@ fn no_property_that_finds_a_bug_is_left_out() {
             assert!(!left_out.contains(&property), "{property} for {:?}", changes.mutants);
         }
     }
+}
+
+/// A bug that no search finds names a test, which enables it.
+#[test]
+fn no_bug_is_exempt_without_evidence() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let bugs = kraftig_checker::catalog::ALL.iter().flat_map(|model| (model.known_bugs)());
+    for bug in bugs.filter(|bug| bug.expected.iter().all(|line| line.starts_with("survives "))) {
+        let Some((_, file)) = bug.expected[0].rsplit_once("; tested in ") else {
+            panic!("{} needs a search that finds it, or a test of its reason", bug.name);
+        };
+        let test = fs::read_to_string(root.join(file.trim_matches('`'))).unwrap().to_lowercase();
+        assert!(test.contains(&format!("mutant::{}", bug.name.replace('-', ""))), "{file}");
+    }
+}
+
+#[test]
+fn a_report_names_what_it_does_not_check() {
+    let leaves_out = |flags: &str, mutants: &[&'static str], property: &str| {
+        let changes = Changes { mutants: mutants.to_vec(), without: Vec::new() };
+        let flags = kraftig_checker::catalog::named("quorum").flags.parse_line(flags).unwrap();
+        flags.instantiate(&changes).unwrap().subject.left_out.contains(&property)
+    };
+    let bounds = ["", "--epochs 1", "--nodes 2"];
+    let truncations = bounds.map(|it| leaves_out(it, &[], "NoTruncationBelowHighWatermark"));
+    assert_eq!(truncations, [false, true, true]);
+    let rules = ["", "--rules"].map(|it| leaves_out(it, &["grants-twice"], "StepsAreProved"));
+    assert_eq!(rules, [true, false]);
 }

@@ -25,6 +25,8 @@ mod report;
 #[cfg(feature = "replay")]
 mod runs_lifecycle;
 #[cfg(feature = "replay")]
+mod runs_proof;
+#[cfg(feature = "replay")]
 mod runs_quorum;
 mod shrink;
 #[cfg(feature = "replay")]

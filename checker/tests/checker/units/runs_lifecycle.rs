@@ -33,6 +33,9 @@ fn a_real_run_is_a_path_within_its_bounds() {
     let taken = [ActionKind::Start, ActionKind::Kill, ActionKind::Stop];
     assert_eq!(taken.map(|kind| followed.kinds[kind.name()]), [5, 2, 1]);
     assert_eq!(followed.controlled_shutdowns, 1);
+    assert_eq!(followed.bounds[..6], ["--brokers", "3", "--stops", "1", "--starts", "2"]);
+    let taken = [ActionKind::CreatePartition, ActionKind::JoinIsr];
+    assert_eq!(taken.map(|kind| followed.kinds[kind.name()]), [1, 2], "{followed:?}");
     let Bounds { brokers, stops, starts, .. } = model.bounds();
     assert_eq!((brokers, stops, starts), (3, 2, 3));
 }

@@ -211,7 +211,7 @@ fn an_only_voter_has_a_long_log_and_an_interrupted_start() {
     voter.trace.push(voter.start_line());
     voter.restart();
     let Followed { bounds, kinds, .. } = follow_voters(&[voter]).unwrap();
-    assert_eq!(bounds.join(" "), "--nodes 1 --epochs 2 --values 300 --network bag");
+    assert_eq!(bounds.join(" "), "--nodes 1 --epochs 2 --values 300 --in-flight 0");
     assert_eq!(kinds[ActionKind::Crash.name()], 1);
 }
 

@@ -28,9 +28,14 @@ fn safety_is_required_with_the_requested_number_of_nodes() {
         ] {
             assert!(required.iter().any(|it| it.command().starts_with(&start)), "{start}");
         }
-        for form in ["--network bag", "--with offline,delays,other-partitions"] {
-            assert!(required.iter().any(|it| it.flags.ends_with(form)), "{form}");
+        for flag in ["--engine stateright", "--with offline"] {
+            assert!(required.iter().any(|it| it.command().ends_with(flag)), "{flag}");
         }
+        let late = format!("check quorum --nodes {} ", nodes.min(3));
+        let is_late =
+            |it: &Search| it.command().starts_with(&late) && it.flags.contains("--in-flight");
+        assert!(nodes == 1 || required.iter().any(is_late), "{nodes} nodes");
+        assert!(matches!(tasks(nodes, false, None).unwrap()[0], Task::Run));
     }
 }
 

@@ -16,8 +16,8 @@ fn results(followed: Result<Followed, NotFollowed>) -> Vec<(&'static str, bool)>
 fn only_a_run_that_was_followed_to_its_end_is_accepted() {
     let kinds = [("vote", 2), ("snapshot", 0)].into();
     let followed = Followed { steps: 2, kinds, ..Followed::default() };
-    assert_eq!(results(Ok(followed)), [("accepted", false), ("left out", false)]);
-    assert_eq!(results(Ok(Followed::default())), [("vacuous", true)]);
+    assert_eq!(results(Ok(followed)), [("accepted", false), ("left out", false), ("note", false)]);
+    assert_eq!(results(Ok(Followed::default())), [("vacuous", true), ("note", false)]);
     assert_eq!(results(Err(NotFollowed::Unmapped(String::new()))), [("left out", true)]);
     let place = Place { node: NodeId(1), file: PathBuf::new(), line: 1 };
     let refusal = NotFollowed::NotAllowed { place, why: String::new() };
@@ -29,7 +29,7 @@ fn kinds_without_a_mapping_and_notes_have_their_own_rows() {
     let kinds = [("vote", 2), ("snapshot", 0)].into();
     let (unmapped, notes) = (vec!["snapshot"], vec![String::new()]);
     let followed = Followed { steps: 2, kinds, unmapped, notes, ..Followed::default() };
-    let expected = [("accepted", false), ("not mapped", false), ("note", false)];
+    let expected = [("accepted", false), ("not mapped", false), ("note", false), ("note", false)];
     assert_eq!(results(Ok(followed)), expected);
 }
 
@@ -43,4 +43,6 @@ fn a_path_must_have_the_events_of_the_scenario() {
     assert_eq!(lacking_event(&path, 1), Some("crash"));
     path.kinds.insert(Broker::Kill.name(), 1);
     assert_eq!([2, 3].map(|nodes| lacking_event(&path, nodes)), [None, Some("failover")]);
+    path.kinds.insert(Broker::Failover.name(), 1);
+    assert_eq!(lacking_event(&path, 3), Some("return to the ISR"));
 }

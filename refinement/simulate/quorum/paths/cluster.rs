@@ -11,7 +11,7 @@ use bytes::Bytes;
 use kraftig_log::disk::simulated::{Disk, Fault};
 use kraftig_log::{disk, snapshot};
 use kraftig_server::quorum::{Acknowledge, ChangeVoters, Driver, QuorumError};
-use kraftig_spec::model::quorum::{Action, CrashPoint, Network, Rpc, Successor, Value, World};
+use kraftig_spec::model::quorum::{Action, CrashPoint, Rpc, Successor, Value, World};
 use kraftig_spec::quorum::properties::{self, Entry};
 use kraftig_spec::quorum::{Claim, Contact, Request, Response, Role, VoterChange};
 use kraftig_spec::types::{NodeId, Offset, ReplicaKey};
@@ -173,9 +173,9 @@ impl Cluster {
                 self.receive(label.from, label.to, crash, entries)
             }
             Action::Arrive(label, crash, _) => {
-                // With whole RPCs this is the decisive pre-vote, whose sender the model forgets.
+                // The decisive pre-vote is no message of the model, which forgets its sender.
                 let held = self.flights.iter().find(|flight| flight.from == label.from);
-                let held = held.filter(|_| before.network == Network::Rpc);
+                let held = held.filter(|_| before.messages.len() == after.messages.len());
                 let to = held.map_or(label.to, |flight| flight.to);
                 self.arrive(label.from, to, crash)
             }

@@ -122,8 +122,16 @@ impl Forgotten {
                 return Some(Exclusion::CrashWithRpc);
             }
         }
+        if let Some(Phases { from, to, is_sent: true, .. }) = Phases::of(action) {
+            let mut held = before.messages.iter().filter(|message| message.from == from);
+            if held.clone().any(|message| message.to == to) {
+                return Some(Exclusion::SecondRpc);
+            }
+            if held.next().is_some() && node(&step.world, from).promised {
+                return Some(Exclusion::AfterDecisivePreVote);
+            }
+        }
         match action {
-            Action::Send(label) if request(before, label).is_some() => Some(Exclusion::SecondRpc),
             Action::Receive(label, None, None) => {
                 let committed = node(&step.world, label.to).state.high_watermark();
                 let Request::Fetch(fetch) = request(before, label)? else { return None };

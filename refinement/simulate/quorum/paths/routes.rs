@@ -84,7 +84,7 @@ pub static ROUTES: [Route; 10] = [
     Route {
         name: "single messages",
         bounds: STORED,
-        network: Network::Slots,
+        network: Network::Bag,
         goals: &[
             takes!(Timeout(ONE, None)),
             Leads(ONE),

@@ -82,8 +82,6 @@ type Outcomes = Arc<[Outcome]>;
 pub(in crate::model) struct Controller {
     bounds: Bounds,
     settings: Settings,
-    /// Whether the sender of each heartbeat leads a second partition.
-    has_other_partition: bool,
     known: Memo<(Known, Input), Outcomes>,
 }
 
@@ -104,16 +102,11 @@ pub(super) const NOW_MS: i64 = 100;
 impl Controller {
     pub(in crate::model) fn new(bounds: Bounds) -> Self {
         let settings = metadata::settings();
-        Self { bounds, settings, has_other_partition: false, known: Memo::default() }
-    }
-
-    /// Returns a controller for which the sender of each heartbeat leads a second partition.
-    pub(in crate::model) fn with_other_partition(bounds: Bounds) -> Self {
-        Self { has_other_partition: true, ..Self::new(bounds) }
+        Self { bounds, settings, known: Memo::default() }
     }
 
     /// Returns all possible outcomes. They differ in the order of replicas, as the controller
-    /// elects the first eligible one.
+    /// elects the first eligible one, and in whether a stopping broker leads another partition.
     pub(in crate::model) fn outcomes(&self, state: Known, input: Input) -> Outcomes {
         self.known.get_or_insert((state, input), || self.decide_all(state, input).into())
     }
@@ -124,8 +117,16 @@ impl Controller {
             Input::Elect(first) => Set::of(first),
             _ => Set::first(self.bounds.brokers),
         };
-        for first in first.iter() {
-            let outcome = self.decide(state, input, first);
+        let mut images: Vec<Image> = first.iter().map(|first| self.image(state, first)).collect();
+        if let Input::Heartbeat { broker, stops: true, .. } = input {
+            let mut others = images.clone();
+            for image in &mut others {
+                add_partition_of(image, broker);
+            }
+            images.extend(others);
+        }
+        for image in images {
+            let outcome = self.decide(state, input, image);
             if !found.contains(&outcome) {
                 found.push(outcome);
             }
@@ -133,11 +134,7 @@ impl Controller {
         found
     }
 
-    fn decide(&self, state: Known, input: Input, first: u8) -> Outcome {
-        let mut image = self.image(state, first);
-        if let (true, Input::Heartbeat { broker, .. }) = (self.has_other_partition, input) {
-            add_partition_of(&mut image, broker);
-        }
+    fn decide(&self, state: Known, input: Input, image: Image) -> Outcome {
         let mut sessions = sessions(state, input);
         let settings = &self.settings;
         let now = Now { ms: NOW_MS, next_offset: NEXT };

@@ -65,6 +65,10 @@ pub struct Drawing {
     /// Whether something fails in the step: a crash, a lost or late message, an expired session. A
     /// timeout without which the protocol makes no progress is an ordinary event.
     pub is_fault: bool,
+    /// The fields of the step's messages, if the model shows them.
+    pub content: String,
+    /// The rules of the protocol that decide the step, as sentences, if the model names them.
+    pub rules: Vec<&'static str>,
 }
 
 /// A part of a drawing. Lanes are indices.

@@ -178,9 +178,7 @@ impl State {
         if process.applies_metadata && is_behind {
             actions.push(Action::Replay(id));
         }
-        if bounds.has(Switch::Delays) {
-            self.add_delayed_events(id, process, actions);
-        }
+        self.add_delayed_events(id, process, actions);
         // Safety does not depend on clocks, so a timer may expire even if it is not set.
         for timer in [Timer::HeartbeatInterval, Timer::HeartbeatPause, Timer::RegistrationRetry] {
             if !bounds.has(Switch::Timers) || process.is_set(timer) {
@@ -199,7 +197,7 @@ impl State {
         actions.extend([Action::Stop(id), Action::Fail(id)]);
     }
 
-    /// Adds the events of [`Switch::Delays`].
+    /// Adds the events that take time in a real node, although they need no disk and no message.
     fn add_delayed_events(&self, id: u8, process: &Process, actions: &mut Vec<Action>) {
         if process.core.phase == Phase::Starting {
             actions.push(Action::JoinCluster(id));
@@ -244,8 +242,9 @@ impl State {
             actions.extend(Finding::ALL.map(|finding| Action::Probe(id, finding)));
         }
         let partition = self.controller.partition;
-        let serves = |id| self.registered_process(id).is_some_and(|process| process.is_serving);
-        if !partition.isr.contains(id) && serves(id) && partition.leader.is_some_and(serves) {
+        let replicates = |id| self.replicates(id);
+        if !partition.isr.contains(id) && replicates(id) && partition.leader.is_some_and(replicates)
+        {
             actions.push(Action::JoinIsr(id));
         }
         if bounds.has(Switch::Unregister) {
@@ -258,6 +257,12 @@ impl State {
         {
             actions.push(Action::CreatePartition(id));
         }
+    }
+
+    /// Whether the registered process of a broker runs its replicas. It does so before it serves
+    /// clients.
+    pub fn replicates(&self, id: u8) -> bool {
+        self.registered_process(id).is_some_and(|process| process.applies_metadata)
     }
 
     /// Returns the brokers that are registered, unfenced, and not in controlled shutdown.

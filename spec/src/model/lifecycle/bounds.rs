@@ -3,8 +3,7 @@
 use crate::model::kit::set::MAX_BROKERS;
 use crate::model::kit::switches::switches;
 
-/// Maximum number of stops, of starts and of faults. With more, an offset would not fit into a
-/// byte. With [`Switch::Delays`], faults have no such limit.
+/// Maximum number of stops, and of starts. With more, an offset would not fit into a byte.
 pub const MAX_EVENTS: u8 = 30;
 
 /// The highest end offset of the metadata log within any bounds.
@@ -40,11 +39,9 @@ switches! { u8;
     /// The cluster is new: its brokers are offline and not registered, and the partition is created
     /// later.
     Offline = "offline",
-    /// What is otherwise immediate takes time: a process joins the cluster, replays a part of the
-    /// metadata, and notices a new controller in steps of their own. The controller may respond too
-    /// late to the broker of its own node, and may need long to detect the end of a process.
+    /// Changes nothing: the model always has delays.
     Delays = "delays",
-    /// A broker that wants to stop may lead partitions besides the one in the state.
+    /// Changes nothing: a broker may always lead partitions besides the one in the state.
     OtherPartitions = "other-partitions",
 }
 
@@ -65,8 +62,7 @@ impl Bounds {
             return Err(BoundsError::Brokers(self.brokers));
         }
         // A real run may have many faults, and few of them write a record.
-        let faults = if self.has(Switch::Delays) { 0 } else { self.faults };
-        let events = [(self.stops, "stops"), (self.starts, "starts"), (faults, "faults")];
+        let events = [(self.stops, "stops"), (self.starts, "starts")];
         let too_many = events.into_iter().find(|(count, _)| *count > MAX_EVENTS);
         too_many.map_or(Ok(()), |(count, name)| Err(BoundsError::Events(count, name)))
     }
@@ -83,7 +79,7 @@ impl Bounds {
             [self.brokers, self.stops, self.starts, self.faults].map(i32::from);
         let first_starts = if self.has(Switch::Offline) { brokers } else { 0 };
         // After a failover, each stopping broker may have another handover.
-        let handovers = if self.has(Switch::OtherPartitions) { stops * faults } else { 0 };
+        let handovers = stops * faults;
         (1 + first_starts + stops + starts + faults + handovers).min(MAX_LOG_END.into()) as i8
     }
 }

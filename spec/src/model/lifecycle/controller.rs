@@ -4,8 +4,6 @@
 //! the model. It needs only the results of comparisons of epochs and offsets, which this file
 //! provides.
 
-use std::sync::Arc;
-
 use super::model::Lifecycle;
 use super::properties::check_decision;
 use super::state::{Request, Response, State};
@@ -25,25 +23,12 @@ impl Lifecycle {
         input: Input,
         checker: &mut Checker,
     ) -> Option<(State, Answer)> {
-        let outcomes = self.outcomes(state, input);
+        let outcomes = self.controller.outcomes(state.controller, input);
         let outcome = checker.choose(&outcomes[..])?;
         checker.report(check_decision(state, input, outcome, self.bounds));
         let mut next = state.clone();
         next.commit(outcome);
         (next.log_end <= self.bounds.max_log_end()).then_some((next, outcome.answer))
-    }
-
-    /// Returns the possible decisions on an input. They differ in the replica that they elect, and
-    /// in whether a stopping broker leads another partition.
-    fn outcomes(&self, state: &State, input: Input) -> Arc<[Outcome]> {
-        let outcomes = self.controller.outcomes(state.controller, input);
-        let (Some(controller), Input::Heartbeat { stops: true, .. }) =
-            (&self.with_other_partition, input)
-        else {
-            return outcomes;
-        };
-        let others = controller.outcomes(state.controller, input);
-        outcomes.iter().chain(others.iter().filter(|it| !outcomes.contains(it))).copied().collect()
     }
 }
 

@@ -16,7 +16,8 @@
 //!   request can arrive at any later time.
 //! * **Each operation on a disk** is a step, so the power can fail between any two.
 //! * **The controller** decides with the functions of [`crate::controller`]. One partition has a
-//!   replica on each broker, because the lifecycle decides who may lead it.
+//!   replica on each broker, because the lifecycle decides who may lead it. A broker that wants to
+//!   stop may lead further ones.
 //!
 //! Signals, starts and faults are bounded. The [`broker`](super::broker) model is the reduced form
 //! without these bounds, and has the controller's side of both. `papers/broker.md` lists what they
@@ -61,7 +62,7 @@ pub use invariants::{Property as ProcessProperty, Violations as ProcessViolation
 pub use kinds::ActionKind;
 pub use liveness::{LiveLifecycle, LivenessProperty};
 pub use model::{Lifecycle, LifecycleModel};
-pub use observed::Registration;
+pub use observed::{Leaders, Registration};
 pub use properties::Property;
 pub use state::{Message, Request, Response, State, Work};
 pub use witnesses::Witness;

@@ -20,9 +20,6 @@ pub type LifecycleModel = Checked<Lifecycle>;
 pub struct Lifecycle {
     pub(super) bounds: Bounds,
     pub(super) controller: Arc<Controller>,
-    /// The decisions on a broker that leads another partition. Only with
-    /// [`Switch::OtherPartitions`].
-    pub(super) with_other_partition: Option<Arc<Controller>>,
 }
 
 impl Model for Lifecycle {
@@ -52,10 +49,8 @@ impl Model for Lifecycle {
             let metadata = state.metadata(id);
             let broker = state.broker_mut(id);
             broker.start(self.bounds);
-            broker.complete_work(self.bounds);
-            if self.bounds.has(Switch::Delays) {
-                broker.step(Event::Join);
-            }
+            broker.complete_work();
+            broker.step(Event::Join);
             broker.complete_recovery();
             broker.receive(Response::Registered(0));
             broker.apply(metadata);
@@ -89,14 +84,12 @@ impl Model for Lifecycle {
         if self.bounds.has(Switch::SelfFencing) {
             next.end_expiries();
         }
-        if self.bounds.has(Switch::Delays) {
-            next.queue_metadata();
-        }
+        next.queue_metadata();
 
         // A property that is violated remains so in all later states.
         checker.report(state.violations);
         checker.report(check_step(state, action, &next, self.bounds));
-        if checker.changes_nothing(state, &next) && !self.may_change_nothing(action) {
+        if checker.changes_nothing(state, &next) && !may_change_nothing(action) {
             return None;
         }
 
@@ -117,15 +110,12 @@ impl Model for Lifecycle {
     }
 }
 
-impl Lifecycle {
-    /// Whether an action is offered even if it only counts as a fault, because a real run takes it.
-    fn may_change_nothing(&self, action: Action) -> bool {
-        self.bounds.has(Switch::Delays)
-            && matches!(
-                action,
-                Action::Failover | Action::Overdue(_) | Action::Request(_, _, Delivery::Repeated)
-            )
-    }
+/// Whether an action is offered even if it only counts as a fault, because a real run takes it.
+fn may_change_nothing(action: Action) -> bool {
+    matches!(
+        action,
+        Action::Failover | Action::Overdue(_) | Action::Request(_, _, Delivery::Repeated)
+    )
 }
 
 impl Bounded for Lifecycle {
@@ -135,10 +125,7 @@ impl Bounded for Lifecycle {
     fn with_bounds(bounds: Bounds) -> Result<Self, BoundsError> {
         bounds.check()?;
         let controller = Arc::new(Controller::new(bounds.reduced()));
-        let with_other_partition = bounds
-            .has(Switch::OtherPartitions)
-            .then(|| Arc::new(Controller::with_other_partition(bounds.reduced())));
-        Ok(Self { bounds, controller, with_other_partition })
+        Ok(Self { bounds, controller })
     }
 
     fn bounds(&self) -> Bounds {

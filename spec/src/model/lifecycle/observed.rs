@@ -3,6 +3,7 @@
 use super::state::{Message, State, Work};
 use crate::broker;
 use crate::controller::{Image, Sessions};
+use crate::model::kit::metadata::Leadership;
 use crate::types::{NodeId, Offset};
 
 /// What the active controller stores about a registered broker, apart from times and reported
@@ -35,7 +36,24 @@ impl Registration {
     }
 }
 
+/// Who leads a partition, and who may. Brokers have the numbers of the model, in ascending order.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Leaders {
+    /// The leader.
+    pub leader: Option<u8>,
+    /// The in-sync replicas.
+    pub isr: Vec<u8>,
+    /// The eligible leader replicas.
+    pub elr: Vec<u8>,
+}
+
 impl State {
+    /// Returns the leaders of the partition. It has none before its creation.
+    pub fn leaders(&self) -> Leaders {
+        let Leadership { leader, isr, elr, .. } = self.controller.partition;
+        Leaders { leader, isr: isr.iter().collect(), elr: elr.iter().collect() }
+    }
+
     /// Returns the registration of a broker at the controller.
     pub fn registration(&self, id: u8) -> Option<Registration> {
         let (registered, offsets) = (self.controller.registered(id)?, self.broker(id).offsets);

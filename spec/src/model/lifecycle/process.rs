@@ -111,16 +111,13 @@ impl Broker {
     }
 
     /// Completes the first of the effects that take time.
-    pub(super) fn complete_work(&mut self, bounds: Bounds) {
+    pub(super) fn complete_work(&mut self) {
         match self.running().work.remove(0) {
             Work::TakeCleanShutdown => {
                 let clean_shutdown = self.disk.clean_shutdown.take().map(i64::from);
                 self.running().has_found_clean_shutdown = clean_shutdown.is_some();
                 let directories = vec![Directory { id: DIRECTORY, clean_shutdown }];
                 self.step(Event::CleanShutdownTaken { directories, has_lost_replicas: false });
-                if !bounds.has(Switch::Delays) {
-                    self.step(Event::Join);
-                }
             }
             Work::StopServing => {
                 self.message = None;

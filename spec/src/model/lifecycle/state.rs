@@ -53,8 +53,7 @@ pub(super) struct Process {
     pub(super) recovery: Recovery,
     /// The metadata that the replicas have applied.
     pub(super) applied: Metadata,
-    /// The metadata after each later change, from the registration of the process on. Only with
-    /// [`Switch::Delays`](super::Switch).
+    /// The metadata after each later change, from the registration of the process on.
     pub(super) unreplayed: Vec<Metadata>,
     pub(super) applies_metadata: bool,
     pub(super) has_found_clean_shutdown: bool,

@@ -22,7 +22,7 @@ impl Lifecycle {
         match action {
             Action::Start(id) => state.change(id, |broker| broker.start(bounds)),
             Action::Stop(id) => state.change(id, Broker::signal),
-            Action::Complete(id, _) => state.change(id, |broker| broker.complete_work(bounds)),
+            Action::Complete(id, _) => state.change(id, Broker::complete_work),
             Action::JoinCluster(id) => state.change(id, |broker| broker.step(Event::Join)),
             Action::Recover(id) => state.change(id, Broker::complete_recovery),
             Action::Replay(id) => state.change(id, |broker| broker.replay(state.metadata(id))),
@@ -98,12 +98,8 @@ impl Lifecycle {
     /// one.
     fn fail_over(&self, state: &State, checker: &mut Checker) -> Option<State> {
         let (mut next, _) = self.decide(state, Input::Failover, checker)?;
-        let is_noticed = !self.bounds.has(Switch::Delays);
         for broker in &mut next.brokers {
             broker.late = None;
-            if is_noticed && broker.process.as_ref().is_some_and(|it| it.work.is_empty()) {
-                broker.step(Event::ControllerChanged);
-            }
         }
         Some(next)
     }
@@ -151,8 +147,8 @@ fn silences(
     let has_ended = state.registered_process(id).is_none();
     // Once the successor has closed its listeners, the controller detects the end. Liveness needs a
     // limit on the time that this takes.
-    let is_slow = bounds.has(Switch::Delays) && !bounds.has(Switch::Timers);
-    let is_detected = !is_slow && state.process(id).is_some_and(|it| it.has_closed_listeners);
+    let is_detected =
+        bounds.has(Switch::Timers) && state.process(id).is_some_and(|it| it.has_closed_listeners);
     match request {
         _ if delivery == Delivery::LateAfterSession => &[Silence::Over],
         Request::Registration { .. } if has_ended && is_detected => &[Silence::Long],

@@ -45,7 +45,7 @@ pub enum Action {
     Resign(NodeId),
     /// A node handles a request, and its response arrives or is lost.
     Rpc(Rpc),
-    /// A request is sent.
+    /// A request is sent, and the network holds it back.
     Send(MessageLabel),
     /// A request arrives. The number of entries in the response; `None` if there is no response,
     /// because the receiver crashes or parks the fetch.
@@ -137,13 +137,14 @@ impl Action {
         }
     }
 
-    /// The number of faults: crashes, timeouts, lost disks and lost messages.
+    /// The number of faults: crashes, timeouts, lost disks, and lost or late messages.
     pub(super) fn faults(self) -> u8 {
         let is_fault = match self {
             Self::Timeout(..)
             | Self::Resign(_)
             | Self::Crash(..)
             | Self::Wipe(_)
+            | Self::Send(_)
             | Self::Lose(_) => true,
             // The response to the decisive pre-vote is not lost: it arrives in a later step.
             Self::Rpc(Rpc { kind, receiver: None, arrives: None, .. }) => kind != "PreVote",
@@ -157,7 +158,7 @@ impl World {
     /// Returns all steps that change the world or violate a property.
     pub fn successors(&self, bounds: Bounds) -> Vec<Successor> {
         let mut successors = Successors::new(self, bounds);
-        successors.add_all();
+        successors.add_all(self.network.in_flight().into());
         successors.found
     }
 }
@@ -166,18 +167,18 @@ impl World {
 pub(super) struct Successors<'a> {
     pub(super) world: &'a World,
     pub(super) bounds: Bounds,
-    /// Maximum number of messages in a bag, beyond one for each ordered pair of nodes.
-    pub(super) extra_messages: usize,
+    /// Whether each step is compared with the rules of the proof. That needs short logs.
+    pub(super) checks_proof: bool,
     pub(super) found: Vec<Successor>,
 }
 
 impl<'a> Successors<'a> {
     pub(super) fn new(world: &'a World, bounds: Bounds) -> Self {
-        Self { world, bounds, extra_messages: 1, found: Vec::new() }
+        Self { world, bounds, checks_proof: true, found: Vec::new() }
     }
 
-    /// Adds all actions.
-    pub(super) fn add_all(&mut self) {
+    /// Adds all actions, with a network that holds back at most `in_flight` messages.
+    pub(super) fn add_all(&mut self, in_flight: usize) {
         for node in 0..self.world.nodes.len() {
             self.add_node(node);
             self.change_voters(node);
@@ -187,15 +188,12 @@ impl<'a> Successors<'a> {
                 self.add_pair(node, other);
             }
         }
-        for message in &self.world.messages {
-            self.add_message(message);
-        }
+        self.add_held_messages(in_flight);
     }
 
     /// Adds a successor, unless it is beyond the bounds or its step has no effect.
-    pub(super) fn push(&mut self, mut draft: Draft, action: Action) {
-        draft.world.update_messages();
-        let Draft { world, violations, truncated, lost, partial, installed, .. } = draft;
+    pub(super) fn push(&mut self, draft: Draft, action: Action) {
+        let Draft { world, mut violations, truncated, lost, partial, installed, .. } = draft;
         // If the log contains the voters from the start, the world begins after epoch 1.
         let has_record = self.bounds.voters.is_some_and(|(_, changes)| !changes.upgrade);
         let epochs = i32::from(self.bounds.epochs) + i32::from(has_record);
@@ -203,7 +201,9 @@ impl<'a> Successors<'a> {
         if world == *self.world && violations == 0 || world.nodes.iter().any(|node| beyond(node)) {
             return;
         }
-        let violations = violations | proved::violations(self.bounds, self.world, action, &world);
+        if self.checks_proof {
+            violations |= proved::violations(self.bounds, self.world, action, &world);
+        }
         let next = Successor { action, world, violations, truncated, lost, partial, installed };
         self.found.push(next);
     }
@@ -232,10 +232,10 @@ impl<'a> Successors<'a> {
         self.snapshots(node);
     }
 
-    /// Adds the actions in which a node sends a request to another one.
+    /// Adds the actions in which a node completes a request to another one.
     pub(super) fn add_pair(&mut self, node: usize, other: usize) {
         self.load(node, other);
-        self.requests(node, other);
+        self.add_rpcs(node, other);
     }
 
     fn local_actions(&mut self, node: usize) {
@@ -330,7 +330,6 @@ impl<'a> Successors<'a> {
             let config = configuration(self.bounds.nodes, node as u8, generation + 1, false, false);
             let blank = Node::restart(config, Restored::default(), &[], &[]);
             draft.world.nodes[node] = Rc::new(blank);
-            draft.world.disconnect(local.id);
             if let Some(left) = &mut draft.world.changes {
                 left.wipes -= 1;
             }

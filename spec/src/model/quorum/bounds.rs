@@ -81,15 +81,15 @@ pub enum BoundsError {
     #[error("--voters: with {0} nodes there must be 1 to {0} initial voters")]
     FirstVoters(u8),
     /// A message cannot represent the voters of this number of nodes.
-    #[error("--nodes {0}: if voters change, only the network rpc supports more than 3 nodes")]
+    #[error("--nodes {0}: if voters change, more than 3 nodes need --in-flight 0")]
     NamedVoters(u8),
     /// The number of crashes is too large to count.
     #[error("--crashes {0}: at most 14 can be counted; `any` needs no count")]
     Crashes(u8),
     /// Deferred snapshots need whole RPCs, because loading one is a single action.
-    #[error("--network: only rpc supports deferred snapshots; use --snapshots stored")]
+    #[error("deferred snapshots need --in-flight 0; use --snapshots stored")]
     DeferredSnapshots,
     /// Assumed pre-votes need whole RPCs.
-    #[error("--network: only rpc assumes pre-votes")]
+    #[error("--assume-pre-votes needs --in-flight 0")]
     AssumedPreVotes,
 }

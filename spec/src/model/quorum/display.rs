@@ -5,10 +5,10 @@ use std::fmt;
 
 use super::actions::{Action, CrashPoint, MessageLabel, Rpc};
 use super::directory::{FIRST, generation};
-use super::drawing;
 use super::network::{Network, label};
 use super::state::{Node, World, index};
 use super::value::{Value, decode_voters};
+use super::{drawing, explanation};
 use crate::model::kit::explorable::brief;
 use crate::model::kit::text::{counted, join, text};
 use crate::model::kit::walk::name_violators;
@@ -109,10 +109,9 @@ pub(super) fn lanes(world: &World) -> Vec<Vec<(&'static str, String)>> {
     let mut lanes: Vec<_> = world.nodes.iter().map(|node| node.fields()).collect();
     lanes.push(vec![("log", world.committed_text()), ("crashes left", text(world.crashes_left))]);
     if world.network != Network::Rpc {
-        lanes.push(vec![(
-            "in flight",
-            join(world.messages.iter().map(|message| label(message)), "; "),
-        )]);
+        let texts =
+            world.messages.iter().map(|it| format!("{} ({})", label(it), explanation::fields(it)));
+        lanes.push(vec![("in flight", join(texts, "; "))]);
     }
     lanes
 }
@@ -222,7 +221,7 @@ impl World {
     }
 }
 
-fn entries(log: &[Entry<Value>]) -> String {
+pub(super) fn entries(log: &[Entry<Value>]) -> String {
     let content = |entry: &Entry<Value>| match (entry.leader, decode_voters(entry.value)) {
         (Some(leader), _) => format!("L{leader}"),
         (None, Some(voters)) => format!("V{}", join(voters.ids(), "+")),

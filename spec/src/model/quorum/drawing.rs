@@ -2,13 +2,24 @@
 
 use super::actions::{Action, CrashPoint, MessageLabel, Rpc};
 use super::display::{number_of_entries, voter_change};
-use super::network::Network;
+use super::explanation;
+use super::network::held_message;
 use super::state::{World, index};
 use crate::model::{Drawing, Transit};
 use crate::types::NodeId;
 
-/// Draws a step. Timeouts are no faults here, because no election starts without one.
+/// Draws and explains a step.
 pub(super) fn step(before: &World, action: Action, after: &World) -> Drawing {
+    let message = explanation::message(before, action, after);
+    Drawing {
+        content: message.as_ref().map(explanation::fields).unwrap_or_default(),
+        rules: explanation::rules(before, action, message.as_ref(), after),
+        ..marks(before, action, after)
+    }
+}
+
+/// Timeouts are no faults here, because no election starts without one.
+fn marks(before: &World, action: Action, after: &World) -> Drawing {
     let drawing = Drawing::default();
     let own =
         |node, text: &str, crash| crashed(Drawing::default().note(index(node), text), node, crash);
@@ -32,7 +43,7 @@ pub(super) fn step(before: &World, action: Action, after: &World) -> Drawing {
             crashed(drawing, node, crash)
         }
         Action::Rpc(rpc) => exchange(before, rpc, after),
-        Action::Send(label) => message(label, Transit::Sent),
+        Action::Send(label) => message(label, Transit::Sent).fault_if(true),
         Action::Lose(label) => message(label, Transit::Lost).fault_if(true),
         Action::Receive(label, None, None) => {
             message(label, Transit::Arrived).note(index(label.to), "parks the fetch")
@@ -46,8 +57,8 @@ pub(super) fn step(before: &World, action: Action, after: &World) -> Drawing {
             crashed(drawing, label.to, crash)
         }
         Action::Arrive(label, crash, entries) => {
-            // With whole RPCs, only the decisive pre-vote arrives in a step of its own.
-            let is_decisive = before.network == Network::Rpc;
+            // Of a whole RPC, only the decisive pre-vote arrives in a step of its own.
+            let is_decisive = held_message(before, action, after).is_none();
             let content = match entries {
                 0 if is_decisive => "pre-vote granted".to_owned(),
                 0 => label.kind.to_owned(),

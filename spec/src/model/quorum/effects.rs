@@ -88,9 +88,7 @@ impl Draft {
         let kept = &actor.log[..keeps];
         let config = Arc::clone(&actor.state.config);
         let restarted = Node::restart(config, restored, kept, &self.world.committed);
-        let id = restarted.id();
         self.world.nodes[node] = Rc::new(restarted);
-        self.world.disconnect(id);
         if let Some(left) = &mut self.world.crashes_left {
             *left -= 1;
         }

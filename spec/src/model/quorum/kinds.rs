@@ -5,7 +5,7 @@ use super::network::Network;
 
 named_enum! {
     /// An [`Action`] without its nodes and numbers. A request that its receiver handles has the
-    /// same kind in each network.
+    /// same kind whether or not it was held back.
     #[allow(missing_docs, reason = "`Action` describes them")]
     pub enum ActionKind {
         Timeout = "timeout",
@@ -37,8 +37,7 @@ impl ActionKind {
     /// Whether the model has actions of this kind with this network, given suitable bounds.
     pub fn occurs_in(self, network: Network) -> bool {
         match self {
-            Self::Send | Self::Lose => network != Network::Rpc && !network.duplicates(),
-            Self::Park => network == Network::Bag,
+            Self::Send | Self::Lose | Self::Park => network != Network::Rpc,
             Self::Load => network == Network::Rpc,
             _ => true,
         }

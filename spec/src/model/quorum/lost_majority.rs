@@ -67,7 +67,8 @@ impl Successors<'_> {
             "a lost voter is not outside"
         );
         draft.world.nodes[node] = Rc::new(restarted);
-        draft.world.disconnect(id);
+        // No connection of the former process is left to bring a response of a lost voter.
+        draft.world.messages.retain(|message| message.from != id);
         if let Some(changes) = &mut draft.world.changes {
             changes.recovers = false;
         }

@@ -2,8 +2,7 @@
 //!
 //! * **Messages** are whole RPCs: the receiver handles the request, and then the response arrives
 //!   or is lost. Requests are not part of the state: [`requests`](crate::quorum::requests) returns
-//!   the current ones. Other variants of [`Network`] store each message, and serve to show that
-//!   this one loses no behaviour.
+//!   the current ones. Besides, the [`Network`] may hold back a bounded number of messages.
 //! * **A fetch** returns any number of the available entries, at least one.
 //! * **Disks** lose data: a flush is an event of its own, and a crash keeps any part of the
 //!   unflushed entries. A crash and the following restart are one action, which is always possible
@@ -27,6 +26,7 @@ mod directory;
 mod display;
 mod drawing;
 mod effects;
+mod explanation;
 mod invariants;
 mod kinds;
 mod liveness;
@@ -36,6 +36,7 @@ mod network;
 mod packing;
 mod projection;
 mod proved;
+mod proved_messages;
 mod proved_steps;
 mod snapshots;
 mod state;
@@ -52,6 +53,7 @@ pub use model::{QuorumModel, Transition};
 pub use network::Network;
 pub use packing::Packed;
 pub use projection::Projection;
+pub use proved::proved_protocol;
 pub use snapshots::Snapshots;
 pub use state::{Message, Node, ResponseWithEntries, World};
 pub use unbounded::{Encoded, Scope, UnboundedModel};

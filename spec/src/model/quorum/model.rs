@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::fmt;
 use std::sync::Arc;
 
-use super::actions::{Action, Successor};
+use super::actions::{Action, Successor, Successors};
 use super::bounds::{Bounds, BoundsError};
 use super::network::Network;
 use super::packing::{Memos, Packed, pack_unrenamed};
@@ -25,6 +25,8 @@ use crate::quorum::properties::{Property, Violations};
 pub struct QuorumModel {
     bounds: Bounds,
     network: Network,
+    /// Maximum number of messages that the network holds back.
+    in_flight: u8,
     mutants: Mutants,
     enabled: Violations,
     /// The caches of all threads, if no action involves more than two nodes.
@@ -55,15 +57,21 @@ impl QuorumModel {
         let assumed = Property::CampaignHasPreVotes.bit();
         let enabled = Violations::MAX & if bounds.assumes_pre_votes { !assumed } else { !0 };
         let mutants = Mutants::NONE;
-        let model = Self { bounds, network: Network::Rpc, mutants, enabled, memos: None };
+        let model =
+            Self { bounds, network: Network::Rpc, in_flight: 0, mutants, enabled, memos: None };
         Ok(model.with_empty_caches())
     }
 
     /// The same model with this kind of network.
     pub fn with_network(self, network: Network) -> Result<Self, BoundsError> {
         self.bounds.check(network)?;
-        let enabled = self.enabled & if network == Network::Rpc { !0 } else { !UNPROVED };
-        Ok(Self { network, enabled, ..self }.with_empty_caches())
+        Ok(Self { network, in_flight: network.in_flight(), ..self }.with_empty_caches())
+    }
+
+    /// The same model with a network that holds back at most this number of messages at a time.
+    pub fn with_in_flight(self, in_flight: u8) -> Result<Self, BoundsError> {
+        let network = if in_flight == 0 { Network::Rpc } else { Network::Bag };
+        Ok(Self { in_flight, ..self.with_network(network)? })
     }
 
     /// The same model with these mutants enabled. Then a search does not end with the first step
@@ -74,11 +82,10 @@ impl QuorumModel {
         Self { mutants, enabled, ..self }.with_empty_caches()
     }
 
-    /// The same model with the rules of the proof checked, unless messages are part of the state.
+    /// The same model with the rules of the proof checked.
     #[must_use]
     pub fn with_rules(self) -> Self {
-        let enabled = self.enabled | if self.network == Network::Rpc { UNPROVED } else { 0 };
-        Self { enabled, ..self }.with_empty_caches()
+        Self { enabled: self.enabled | UNPROVED, ..self }.with_empty_caches()
     }
 
     /// The same model without checks of this property.
@@ -99,13 +106,14 @@ impl QuorumModel {
         Self { enabled: 0, ..self }.with_rules()
     }
 
-    /// The same model with empty caches. There is no cache if voters can change, or if messages or
-    /// snapshots are part of the state, because an action may then involve more than two nodes.
+    /// The same model with empty caches. There is no cache if voters can change, or if snapshots
+    /// are part of the state, because an action may then involve more than two nodes. Nor can it
+    /// rename the values in messages.
     fn with_empty_caches(self) -> Self {
-        let Bounds { voters, snapshots, .. } = self.bounds;
-        let is_pairwise =
-            self.network == Network::Rpc && voters.is_none() && snapshots != Snapshots::Stored;
-        Self { memos: is_pairwise.then(Arc::default), ..self }
+        let Bounds { voters, snapshots, values, .. } = self.bounds;
+        let is_pairwise = voters.is_none() && snapshots != Snapshots::Stored;
+        let has_cache = is_pairwise && (self.network == Network::Rpc || values <= 1);
+        Self { memos: has_cache.then(Arc::default), ..self }
     }
 
     /// The checked properties that a state, or the step that led to it, violates.
@@ -150,11 +158,18 @@ impl QuorumModel {
 
     /// All possible next steps, with the checked properties that each violates.
     pub fn following(&self, world: &World) -> Vec<Successor> {
-        let mut successors = mutant::within(self.mutants, || world.successors(self.bounds));
-        for successor in &mut successors {
+        self.collect(world, |successors| successors.add_all(self.in_flight.into()))
+    }
+
+    /// The steps that `add` finds, with the checked properties that each violates.
+    fn collect(&self, world: &World, add: impl FnOnce(&mut Successors<'_>)) -> Vec<Successor> {
+        let mut successors = Successors::new(world, self.bounds);
+        successors.checks_proof = self.enabled & UNPROVED != 0;
+        mutant::within(self.mutants, || add(&mut successors));
+        for successor in &mut successors.found {
             successor.violations &= self.enabled;
         }
-        successors
+        successors.found
     }
 
     /// The initial state.
@@ -167,12 +182,26 @@ impl QuorumModel {
         if state.violations != 0 {
             return Vec::new();
         }
-        let transition = |successor: &Successor| Transition {
+        self.following(&state.world()).iter().map(Transition::of).collect()
+    }
+
+    /// The last of these transitions: those of messages that are held back. No cache has them.
+    fn held_transitions(&self, state: &Packed) -> Vec<Transition> {
+        if self.in_flight == 0 {
+            return Vec::new();
+        }
+        let found = self.collect(&state.world(), |it| it.add_held_messages(self.in_flight.into()));
+        found.iter().map(Transition::of).collect()
+    }
+}
+
+impl Transition {
+    fn of(successor: &Successor) -> Self {
+        Self {
             action: successor.action,
             next: Packed::canonical(&successor.world, successor.violations),
             witnesses: witnesses::of_step(successor) | witnesses::of_world(&successor.world),
-        };
-        self.following(&state.world()).iter().map(transition).collect()
+        }
     }
 }
 
@@ -246,15 +275,17 @@ impl Explorable for QuorumModel {
         Packed::decode(bytes)
     }
 
-    fn each_successor(&self, bytes: &[u8], visit: impl FnMut(u64, &[u8])) {
-        match &self.memos {
-            None => each_by_value(self, bytes, visit),
-            Some(memos) => {
-                let state = Packed::decode(bytes);
-                if state.violations == 0 {
-                    memos.successors(self, &state, visit);
-                }
-            }
+    fn each_successor(&self, bytes: &[u8], mut visit: impl FnMut(u64, &[u8])) {
+        let Some(memos) = &self.memos else { return each_by_value(self, bytes, visit) };
+        let (state, mut encoded) = (Packed::decode(bytes), Vec::new());
+        if state.violations != 0 {
+            return;
+        }
+        memos.successors(self, &state, &mut visit);
+        for Transition { next, witnesses, .. } in self.held_transitions(&state) {
+            encoded.clear();
+            next.encode(&mut encoded);
+            visit(witnesses, &encoded);
         }
     }
 
@@ -337,7 +368,7 @@ impl Walk for QuorumModel {
     }
 
     fn draw_step(&self, before: &World, event: &Action, after: &World) -> Drawing {
-        drawing::step(before, *event, after)
+        mutant::within(self.mutants, || drawing::step(before, *event, after))
     }
 
     fn named(&self, world: &World, state: &Packed) -> Packed {

@@ -11,10 +11,13 @@ use std::sync::LazyLock;
 use super::actions::{Action, Rpc};
 use super::bounds::Bounds;
 use super::directory::{FIRST, LAST, generation};
-use super::network::Network;
+use super::network::held_message;
+use super::proved_messages::Held;
 use super::state::{Node, World, index};
 use super::value::{Value, voter_keys};
-use crate::model::proof::{AbstractStep, Abstraction, Call, Proof, Relations, is_allowed};
+use crate::model::proof::{
+    AbstractStep, Abstraction, Call, LongState, Proof, Relations, is_allowed,
+};
 use crate::quorum::properties::{Entry, Property, Violations};
 use crate::quorum::{Role, VoterChange};
 use crate::types::{Epoch, NodeId, Offset, ReplicaKey};
@@ -25,6 +28,12 @@ pub(super) const UNPROVED: Violations = 1 << Property::ALL.len();
 static PROOF: LazyLock<Proof> =
     LazyLock::new(|| Proof::exported(include_str!("../../../proof/exported/quorum.txt")));
 
+/// Returns the proved protocol before its step "start", with these numbers of nodes, epochs and
+/// sets of voters.
+pub fn proved_protocol(nodes: usize, epochs: usize, voter_sets: usize) -> LongState {
+    LongState::new(&PROOF, &[("Node", nodes), ("Epoch", epochs), ("Voters", voter_sets)])
+}
+
 /// Returns [`UNPROVED`] if a step breaks a rule of the proof.
 pub(super) fn violations(
     bounds: Bounds,
@@ -33,7 +42,10 @@ pub(super) fn violations(
     after: &World,
 ) -> Violations {
     let change = Change::of(bounds, before, action, after);
-    let is_refused = change.is_some_and(|it| it.before != it.after && !is_allowed(&it));
+    let has_effect = |it: &Change| {
+        it.before != it.after || it.held.as_ref().is_some_and(|held| held.sent.is_some())
+    };
+    let is_refused = change.is_some_and(|it| has_effect(&it) && !is_allowed(&it));
     if is_refused { UNPROVED } else { 0 }
 }
 
@@ -56,14 +68,13 @@ pub(super) fn abstract_start(bounds: Bounds, world: &World) -> Option<AbstractSt
         ..NodeView::default()
     };
     let before = View { nodes: after.nodes.iter().map(blank).collect(), committed: (0, 0) };
-    let change = Change { numbering, before, after, cause: Cause::Start };
+    let change = Change { numbering, before, after, cause: Cause::Start, held: None };
     covers(world).then(|| AbstractStep::new(change))
 }
 
-/// Whether the proof covers this world. It does not contain messages in flight, and ends with the
-/// recovery of a lost majority.
+/// Whether the proof covers this world. It ends with the recovery of a lost majority.
 fn covers(world: &World) -> bool {
-    world.network == Network::Rpc && !world.nodes.iter().any(|node| node.is_recovered())
+    !world.nodes.iter().any(|node| node.is_recovered())
 }
 
 /// A step of the model.
@@ -73,6 +84,8 @@ pub(super) struct Change {
     pub(super) before: View,
     pub(super) after: View,
     pub(super) cause: Cause,
+    /// What the step has to do with a message that is held back. Then only one node acts.
+    pub(super) held: Option<Held>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -155,16 +168,16 @@ impl Numbering {
         numbering
     }
 
-    fn node(self, key: ReplicaKey) -> u8 {
+    pub(super) fn node(self, key: ReplicaKey) -> u8 {
         generation(key).saturating_sub(FIRST) * self.ids + index(key.id) as u8
     }
 
-    fn epoch(self, epoch: Epoch) -> u8 {
+    pub(super) fn epoch(self, epoch: Epoch) -> u8 {
         (epoch.0 as u8).saturating_sub(self.skipped)
     }
 
     /// The offset of the last record before `end`.
-    fn offset(self, end: Offset) -> u8 {
+    pub(super) fn offset(self, end: Offset) -> u8 {
         (end.0 as u8).saturating_sub(self.skipped)
     }
 
@@ -192,7 +205,7 @@ impl Numbering {
         }
     }
 
-    fn node_view(self, Node { state, log: entries, .. }: &Node) -> NodeView {
+    pub(super) fn node_view(self, Node { state, log: entries, .. }: &Node) -> NodeView {
         let mut log = Vec::with_capacity(entries.len() + 1);
         log.push(Record { epoch: 0, voters: 0, members: self.first_members });
         for entry in entries.iter().skip(self.skipped.into()) {
@@ -247,13 +260,9 @@ impl Change {
             | Action::UpgradeVoters(node, _)
             | Action::Crash(node, ..)
             | Action::Resign(node) => [Some(node), None],
-            // The decisive pre-vote of a node arrives.
-            Action::Arrive(label, ..) => [Some(label.from), None],
-            Action::Wipe(_)
-            | Action::Recover(_)
-            | Action::Send(_)
-            | Action::Receive(..)
-            | Action::Lose(_) => [None, None],
+            Action::Send(label) | Action::Arrive(label, ..) => [Some(label.from), None],
+            Action::Receive(label, ..) => [Some(label.to), None],
+            Action::Wipe(_) | Action::Recover(_) | Action::Lose(_) => [None, None],
         };
         let numbering = Numbering::new(bounds, before);
         let cause = match action {
@@ -262,9 +271,11 @@ impl Change {
             }
             _ => Cause::Other,
         };
+        let message = held_message(before, action, after);
+        let held = message.and_then(|message| Held::of(numbering, before, action, message));
         let [before, after] =
             [before, after].map(|world| numbering.view(world, nodes.into_iter().flatten()));
-        Some(Self { numbering, before, after, cause })
+        Some(Self { numbering, before, after, cause, held })
     }
 }
 
@@ -283,7 +294,8 @@ impl Abstraction for Change {
             ("Majority", 1 << ids),
         ];
         // A known bug may exceed the bounds.
-        for node in self.before.nodes.iter().chain(&self.after.nodes) {
+        let sender = self.held.as_ref().and_then(|held| held.sender.as_ref());
+        for node in self.before.nodes.iter().chain(&self.after.nodes).chain(sender) {
             sizes.extend([("Epoch", node.epoch + 1), ("Offset", node.log.len() as u8)]);
             for record in &node.log {
                 sizes.extend([("Epoch", record.epoch + 1), ("Voters", record.voters + 1)]);
@@ -294,10 +306,16 @@ impl Abstraction for Change {
 
     fn before(&self, relations: &mut Relations) {
         self.before.set(relations);
+        if let Some(held) = &self.held {
+            held.set_before(&self.before.nodes[0], relations);
+        }
     }
 
     fn after(&self, relations: &mut Relations) {
         self.after.set(relations);
+        if let Some(held) = &self.held {
+            held.set_after(&self.after.nodes[0], relations);
+        }
     }
 
     fn calls(&self) -> Vec<Call> {
@@ -313,9 +331,6 @@ impl View {
     fn set(&self, relations: &mut Relations) {
         for node in &self.nodes {
             node.set(relations);
-            if node.leads {
-                node.set_as_leader(relations);
-            }
         }
         let last = self.committed;
         relations.set("committed", &[], |[e, i]| {
@@ -333,7 +348,7 @@ impl NodeView {
         self.record(offset).is_some_and(|record| record.epoch == epoch)
     }
 
-    fn set(&self, relations: &mut Relations) {
+    pub(super) fn set(&self, relations: &mut Relations) {
         let Self { node, epoch, vote, has_leader, granted, flushed, .. } = *self;
         relations.set("left", &[node], |[e]| e < epoch);
         relations.set("log", &[node], |[i, e]| self.has(i, e));
@@ -347,6 +362,9 @@ impl NodeView {
         });
         for (offset, record) in (0..).zip(&self.log) {
             relations.set("voters_at", &[offset, record.epoch], |[v]| v == record.voters);
+        }
+        if self.leads {
+            self.set_as_leader(relations);
         }
     }
 

@@ -5,6 +5,7 @@
 //! compared with the nodes.
 
 use super::proved::{Cause, Change, NodeView, Record};
+use super::proved_messages::Fact;
 use crate::model::proof::Call;
 
 pub(super) fn calls(change: &Change) -> Vec<Call> {
@@ -40,9 +41,12 @@ struct Steps<'a> {
     calls: &'a mut Vec<Call>,
 }
 
-impl<'a> Steps<'a> {
+impl Steps<'_> {
     fn add_all(&mut self) {
         let Self { was, is, .. } = *self;
+        if let Some(Fact::Acknowledgement { node, end, .. }) = self.sent() {
+            self.acknowledge(was, node, end);
+        }
         self.vote();
         let kept = last_common(was, is);
         self.remove_after(kept);
@@ -62,6 +66,11 @@ impl<'a> Steps<'a> {
         } else if is.epoch > self.epoch {
             self.enter("enter an epoch", is.epoch, &[]);
         }
+    }
+
+    /// What the node states in a message that is held back.
+    fn sent(&self) -> Option<Fact> {
+        self.change.held.as_ref()?.sent
     }
 
     fn call(&mut self, step: &'static str, arguments: &[(&'static str, u8)]) {
@@ -103,6 +112,10 @@ impl<'a> Steps<'a> {
         let is_new = (was.epoch, was.vote) != (is.epoch, is.vote);
         if let Some(other) = is.vote.filter(|other| is_new && *other != is.node) {
             self.enter("vote", is.epoch, &[("other", other)]);
+        } else if let Some(Fact::Vote { epoch, candidate, .. }) = self.sent()
+            && is.epoch > epoch
+        {
+            self.enter("vote", epoch, &[("other", candidate)]);
         } else if let Some((candidate, next)) = self.peer {
             // If the voter has moved on to a later epoch, only the candidate shows the vote.
             let is_counted = (next.granted & !candidate.granted) >> is.node & 1 == 1;
@@ -122,7 +135,7 @@ impl<'a> Steps<'a> {
 
     fn remove_after(&mut self, end: u8) {
         if end < self.flushed {
-            let epoch = self.leader().map_or(self.is.epoch, |leader| leader.epoch);
+            let epoch = self.leader_epoch().unwrap_or(self.is.epoch);
             self.enter("truncate", epoch, &[("end", end)]);
             self.flushed = end;
         } else if self.was.record(end + 1).is_some() {
@@ -138,20 +151,28 @@ impl<'a> Steps<'a> {
         }
     }
 
-    /// The other node, if it leads.
-    fn leader(&self) -> Option<&'a NodeView> {
-        self.peer.map(|(was, _)| was).filter(|peer| peer.leads)
+    /// The epoch of the leader that responds to the node in this step.
+    fn leader_epoch(&self) -> Option<u8> {
+        match self.change.held.as_ref().and_then(|held| held.received) {
+            Some(Fact::Leader { epoch }) => Some(epoch),
+            _ => self.peer.filter(|(peer, _)| peer.leads).map(|(peer, _)| peer.epoch),
+        }
     }
 
-    /// The leader from which a new record comes, unless the node has created the record.
-    fn source(&self, offset: u8) -> Option<&'a NodeView> {
-        self.leader().filter(|leader| leader.record(offset) == self.is.record(offset))
+    /// The epoch of the leader from which a new record comes, unless the node has created the
+    /// record.
+    fn source(&self, offset: u8) -> Option<u8> {
+        let record = self.is.record(offset)?;
+        self.leader_epoch().filter(|epoch| match self.peer {
+            Some((leader, _)) => leader.record(offset) == Some(record),
+            None => record.epoch <= *epoch,
+        })
     }
 
     /// Adds a record to the log. In the proof, a leader fetches its own records, too.
     fn receive(&mut self, end: u8) {
         let [last, record] = [end - 1, end].map(|offset| self.is.log[usize::from(offset)]);
-        let epoch = self.source(end).map_or(record.epoch, |leader| leader.epoch);
+        let epoch = self.source(end).unwrap_or(record.epoch);
         if self.source(end).is_none() {
             if last.epoch == epoch {
                 self.append(end, last, record);
@@ -194,7 +215,8 @@ impl<'a> Steps<'a> {
         if self.flushed > was.flushed && (still_leads || commits.is_some()) {
             self.acknowledge(is, is.node, self.flushed);
         }
-        if still_leads {
+        // A fetch that was held back has acknowledged its records when it was sent.
+        if still_leads && change.held.is_none() {
             for &(node, end) in is.progress.iter().filter(|it| !was.progress.contains(it)) {
                 self.acknowledge(is, node, end);
             }
@@ -217,10 +239,10 @@ impl<'a> Steps<'a> {
         self.call_with_majority("commit", &arguments, last, last);
     }
 
-    /// Only records of the leader's own epoch are acknowledged in the proof.
-    fn acknowledge(&mut self, leader: &NodeView, node: u8, end: u8) {
+    /// Only records of the present epoch are acknowledged in the proof. `holder` has the record.
+    fn acknowledge(&mut self, holder: &NodeView, node: u8, end: u8) {
         let epoch = self.was.epoch;
-        if let Some(Record { voters, .. }) = leader.record(end).filter(|it| it.epoch == epoch) {
+        if let Some(Record { voters, .. }) = holder.record(end).filter(|it| it.epoch == epoch) {
             let arguments = [("node", node), ("epoch", epoch), ("end", end), ("voters", voters)];
             self.calls.push(Call::new("acknowledge", &arguments));
         }

@@ -29,7 +29,7 @@ pub struct World {
     pub crashes_left: Option<u8>,
     /// The remaining changes of voters, if they can change.
     pub changes: Option<Changes>,
-    /// The model of the network.
+    /// Whether the network holds back messages.
     pub network: Network,
     /// Whether there are snapshots, and whether they are part of the state.
     pub snapshots: Snapshots,
@@ -48,7 +48,7 @@ pub struct Node {
     /// has replaced remain here with the snapshot's content, which equals the committed entries
     /// (`SnapshotEqualsPrefix`).
     pub log: Vec<Entry<Value>>,
-    /// With whole RPCs: whether the decisive pre-vote is in flight. Nodes do not store the
+    /// Whether the decisive pre-vote of a whole RPC is in flight. Nodes do not store the
     /// pre-votes that they grant: when this one arrives, its sender may have granted another one,
     /// or may be a candidate itself.
     pub promised: bool,

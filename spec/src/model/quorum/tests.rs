@@ -58,14 +58,16 @@ fn cached_steps_equal_computed_steps() {
     let deferred = Bounds { snapshots: Snapshots::Deferred, ..bounds(3, 1, 1, Some(1), true) };
     let assumed = Bounds { assumes_pre_votes: true, ..bounds(4, 1, 0, None, true) };
     let mutated = [Mutant::CountsUnflushed, Mutant::VoteIgnoresLog, Mutant::FetchesUnflushed];
-    for (bounds, mutants) in [
-        (bounds(2, 2, 2, Some(2), true), &mutated[..0]),
-        (bounds(3, 1, 2, None, true), &[]),
-        (bounds(3, 2, 1, Some(1), true), &mutated),
-        (deferred, &[]),
-        (assumed, &[]),
+    for (bounds, in_flight, mutants) in [
+        (bounds(2, 2, 2, Some(2), true), 0, &mutated[..0]),
+        (bounds(3, 1, 2, None, true), 0, &[]),
+        (bounds(3, 2, 1, Some(1), true), 0, &mutated),
+        (bounds(3, 1, 0, None, true), 1, &[]),
+        (bounds(2, 1, 1, None, true), 2, &[]),
+        (deferred, 0, &[]),
+        (assumed, 0, &[]),
     ] {
-        let model = QuorumModel::new(bounds).unwrap().with_mutants(Mutants::of(mutants));
+        let model = model_with(in_flight, bounds).with_mutants(Mutants::of(mutants));
         let (mut bytes, mut broken) = (Vec::new(), 0);
         for (number, state) in explored(&model).iter().enumerate() {
             // Checking each state of a large world would take minutes. The order of a set's
@@ -108,8 +110,8 @@ fn counts_are_known() {
     }
 }
 
-fn model_with(network: Network, bounds: Bounds) -> QuorumModel {
-    QuorumModel::new(bounds).unwrap().with_network(network).unwrap()
+fn model_with(in_flight: u8, bounds: Bounds) -> QuorumModel {
+    QuorumModel::new(bounds).unwrap().with_in_flight(in_flight).unwrap()
 }
 
 fn node_states(states: &HashSet<Packed>) -> HashSet<Packed> {
@@ -117,15 +119,15 @@ fn node_states(states: &HashSet<Packed>) -> HashSet<Packed> {
 }
 
 #[test]
-fn networks_that_hold_each_message_reach_the_same_node_states() {
-    for (network, bounds) in [
-        (Network::Slots, bounds(2, 2, 1, Some(1), false)),
-        (Network::LateSlots, bounds(2, 2, 0, Some(1), false)),
-        (Network::Set, bounds(2, 2, 0, Some(0), false)),
+fn held_messages_reach_the_same_node_states() {
+    for (in_flight, bounds) in [
+        (1, bounds(2, 2, 1, Some(1), false)),
+        (2, bounds(2, 2, 0, Some(1), false)),
+        (3, bounds(2, 1, 0, Some(0), false)),
     ] {
-        let states = explored(&model_with(network, bounds));
+        let states = explored(&model_with(in_flight, bounds));
         assert!(is_safe(&states));
-        assert!(node_states(&states) == node_states(&reachable(bounds)), "{network:?} {bounds:?}");
+        assert!(node_states(&states) == node_states(&reachable(bounds)), "{in_flight} {bounds:?}");
     }
 }
 
@@ -161,7 +163,7 @@ fn stored_snapshots_detect_a_vote_that_reads_the_log_start() {
 fn deferred_snapshots_require_whole_rpcs() {
     let bounds = Bounds { snapshots: Snapshots::Deferred, ..bounds(2, 1, 0, None, true) };
     assert_eq!(bounds.check(Network::Rpc), Ok(()));
-    assert_eq!(bounds.check(Network::Slots), Err(BoundsError::DeferredSnapshots));
+    assert_eq!(bounds.check(Network::Bag), Err(BoundsError::DeferredSnapshots));
 }
 
 /// With assumed pre-votes, nodes reach the same states as with requested ones, except for the
@@ -193,17 +195,17 @@ fn assumed_pre_votes_leave_no_world_out() {
 /// Whole RPCs can represent delayed ones only because a fetch never withdraws information from an
 /// earlier one. Otherwise a network with delayed messages would reach more states.
 #[test]
-fn a_set_of_messages_detects_a_decreasing_end_offset() {
+fn a_late_fetch_shows_a_decreasing_end_offset() {
     let bounds = bounds(3, 1, 0, None, false);
     let overwritten = Mutants::of(&[Mutant::EndsOverwritten]);
-    let reached = |network, mutants| {
-        let model = model_with(network, bounds).with_mutants(mutants);
+    let reached = |in_flight, mutants| {
+        let model = model_with(in_flight, bounds).with_mutants(mutants);
         let model = Property::ALL.into_iter().fold(model, QuorumModel::without);
         node_states(&explored(&model)).len()
     };
-    assert_eq!(reached(Network::Set, Mutants::NONE), 693);
-    assert_eq!(reached(Network::Rpc, overwritten), 693);
-    assert_eq!(reached(Network::Set, overwritten), 789);
+    assert_eq!(reached(1, Mutants::NONE), 693);
+    assert_eq!(reached(0, overwritten), 693);
+    assert_eq!(reached(1, overwritten), 789);
 }
 
 #[test]
@@ -221,8 +223,8 @@ fn packing_is_reversible() {
             assert_eq!(Packed::canonical(&state.world(), 0), state);
         }
     }
-    for network in [Network::LateSlots, Network::Set] {
-        for state in explored(&model_with(network, bounds(2, 2, 1, Some(0), true))) {
+    for (in_flight, epochs) in [(1, 2), (2, 1)] {
+        for state in explored(&model_with(in_flight, bounds(2, epochs, 1, Some(0), true))) {
             assert_eq!(Packed::canonical(&state.world(), 0), state);
         }
     }
@@ -233,7 +235,7 @@ fn packing_is_reversible() {
 fn renamed_worlds_are_one_state() {
     let orders = [[1, 2, 3], [1, 3, 2], [2, 1, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]];
     let atomic = reachable(bounds(3, 2, 0, Some(0), true));
-    let literal = explored(&model_with(Network::Slots, bounds(3, 1, 0, Some(0), false)));
+    let literal = explored(&model_with(1, bounds(3, 1, 0, Some(0), false)));
     for state in atomic.iter().step_by(7).chain(literal.iter().step_by(31)) {
         for names in orders {
             assert_eq!(Packed::canonical(&renamed(&state.world(), names), 0), *state);
@@ -333,15 +335,15 @@ fn a_single_voter_is_safe() {
 #[test]
 fn every_step_changes_a_field() {
     let stored = Bounds { snapshots: Snapshots::Stored, ..bounds(2, 1, 1, None, true) };
-    for (bounds, network) in [
-        (bounds(2, 1, 1, Some(1), true), Network::Rpc),
-        (bounds(2, 1, 1, None, true), Network::Slots),
-        (bounds(2, 1, 0, None, true), Network::Set),
-        (stored, Network::Rpc),
-        (Bounds { snapshots: Snapshots::Deferred, ..stored }, Network::Rpc),
-        (changing(2, 1, (1, 1, 1)), Network::Rpc),
+    for (bounds, in_flight) in [
+        (bounds(2, 1, 1, Some(1), true), 0),
+        (bounds(2, 1, 1, None, true), 1),
+        (bounds(2, 1, 0, None, true), 2),
+        (stored, 0),
+        (Bounds { snapshots: Snapshots::Deferred, ..stored }, 0),
+        (changing(2, 1, (1, 1, 1)), 0),
     ] {
-        let model = model_with(network, bounds);
+        let model = model_with(in_flight, bounds);
         for state in explored(&model) {
             let world = state.world();
             let lanes = display::lanes(&world);

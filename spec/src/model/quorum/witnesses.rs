@@ -11,7 +11,7 @@ use crate::quorum::{Role, VoterChange};
 use crate::types::Offset;
 
 witnesses! {
-    |(bounds, network): (Bounds, Network)|
+    |bounds: Bounds|
     // Without an elected leader, the properties hold trivially.
     LeaderElected = "a leader elected",
     ValueCommitted = "a value committed" if bounds.elects() && bounds.values >= 1,
@@ -27,7 +27,8 @@ witnesses! {
     LeaderResigned = "a leader resigned" if bounds.resigns(),
     Timeout = "action: timeout" if bounds.elects() && (bounds.nodes >= 2 || bounds.epochs >= 2),
     Propose = "action: propose" if bounds.elects() && bounds.values >= 1,
-    Flush = "action: flush" if bounds.elects(),
+    // The only voter leads from its start on, even if the bounds allow it no step.
+    Flush = "action: flush",
     Crash = "action: crash and restart" if bounds.may_crash(),
     CrashInsideStep = "action: crash inside a step" if bounds.may_crash() && bounds.elects(),
     PreVote = "action: PreVote" if bounds.has_two_voters(),
@@ -57,8 +58,7 @@ witnesses! {
         if bounds.has_new_directory() && bounds.adds_voter(1),
     JoinedLeads = "a voter leads that was added"
         if bounds.has_new_directory() && bounds.adds_voter(2),
-    // Messages in a set are never lost.
-    AnswerLost = "action: answer lost" if bounds.has_two_voters() && !network.duplicates(),
+    AnswerLost = "action: answer lost" if bounds.has_two_voters(),
     // With two nodes and no crashes, the resigned leader uses up the second epoch.
     PartialFetch = "action: fetch that brings a part" if bounds.has_rpcs() &&
         (bounds.values >= 1 || bounds.epochs >= 2 && (bounds.nodes >= 3 || bounds.may_crash())),
@@ -72,8 +72,8 @@ witnesses! {
 
 impl Witness {
     /// Whether a complete search within these bounds must reach it.
-    pub fn required(self, bounds: Bounds, network: Network) -> bool {
-        self.is_required((bounds, network))
+    pub fn required(self, bounds: Bounds, _network: Network) -> bool {
+        self.is_required(bounds)
     }
 
     fn bit_if(self, is_reached: bool) -> u64 {

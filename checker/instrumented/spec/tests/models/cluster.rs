@@ -14,5 +14,5 @@ fn counts() {
         epochs: None,
         with: Switches::NONE,
     };
-    assert_eq!(count::<Cluster>(bounds), 580);
+    assert_eq!(count::<Cluster>(bounds), 856);
 }

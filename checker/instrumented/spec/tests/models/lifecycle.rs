@@ -9,20 +9,19 @@ fn count(brokers: u8, stops: u8, starts: u8, faults: u8) -> usize {
 
 #[test]
 fn counts() {
-    assert_eq!(count(1, 1, 1, 1), 1_249);
-    assert_eq!(count(2, 1, 1, 0), 1_060);
-    assert_eq!(count(3, 1, 0, 0), 3_490);
+    assert_eq!(count(1, 1, 1, 1), 1_384);
+    assert_eq!(count(2, 1, 1, 0), 1_841);
+    assert_eq!(count(3, 1, 0, 0), 8_294);
 }
 
 #[test]
-fn the_forms_for_real_runs_are_clean_and_add_states() {
+fn only_the_first_start_adds_states_for_real_runs() {
     let count = |with: &[Switch]| {
         let with = Switches::of(with);
         super::count::<Lifecycle>(Bounds { brokers: 1, stops: 1, starts: 0, faults: 1, with })
     };
-    let all = [Switch::Offline, Switch::Delays, Switch::OtherPartitions];
-    let counts = [0, 1, 2, 3].map(|switches| count(&all[..switches]));
-    assert!(counts.is_sorted_by(|fewer, more| fewer < more), "{counts:?}");
+    assert!(count(&[]) < count(&[Switch::Offline]));
+    assert_eq!(count(&[]), count(&[Switch::Delays, Switch::OtherPartitions]));
 }
 
 #[test]

@@ -101,18 +101,22 @@ impl Successors {
     fn describe(&self) -> Vec<Description> {
         let position = (self.before.restore)();
         let before = position.describe();
-        let describe = |next: &Position| {
-            let (drawn, violations) = (next.draw(), next.violations());
-            let mut alone = drawn.clone();
-            PreVotes::alone(&before, &mut alone);
-            let mut outcome = text::of_step(&self.before.lanes, &before, &alone.0);
+        let (lanes, next) = (&self.before.lanes, position.next());
+        let mut alone: Vec<_> = next.iter().map(Position::draw).collect();
+        for step in &mut alone {
+            PreVotes::alone(&before, step);
+        }
+        let describe = |(index, action): (usize, String)| {
+            let (drawn, violations) = (next[index].draw(), next[index].violations());
+            let mut outcome =
+                text::of_step(lanes, &before, &alone[index].0) + &text::of_reasons(&drawn.1);
             for (property, why) in &violations {
                 outcome = format!("{outcome}{} {why}\n", violation(property));
             }
             let why = violations.into_iter().next().map(|(_, why)| why).unwrap_or_default();
-            Description { drawn, action: alone.0.action, outcome, why }
+            Description { drawn, action, outcome, why }
         };
-        position.next().iter().map(describe).collect()
+        text::names(lanes, &before, &alone).into_iter().enumerate().map(describe).collect()
     }
 }
 

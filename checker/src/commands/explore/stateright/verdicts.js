@@ -16,10 +16,10 @@
 function getProperty([expectation, name, discoveryPath, excuse], done) {
     if (expectation === 'Sometimes') {
         const missing = excuse ? `❔ ${excuse}: ` : '⚠️ Example not found: ';
-        const summary = discoveryPath ? '✅ Example found: ' : done ? missing : '🔎 Searching: ';
+        const summary = discoveryPath ? '✅ Example found: ' : done ? missing : '🔎 No example so far: ';
         return {expectation, name, discoveryPath, summary};
     }
-    let summary = done ? '✅ Safety holds: ' : '🔎 Searching: ';
+    let summary = done ? '✅ Safety holds: ' : '🔎 No violation so far: ';
     if (discoveryPath) {
         summary = '⚠️ Counterexample found: ';
     } else if (expectation === 'LeftOut') {

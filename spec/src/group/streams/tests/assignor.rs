@@ -75,6 +75,12 @@ fn equal_loads_alternate_between_processes() {
 fn all_former_standbys_are_considered() {
     assert_eq!(after("a=S0 b=- c=S0", 1, 1), "a=A0 b=- c=S0");
     assert_eq!(after("a=S0 a2=S0 b=- c=S0", 1, 1), "a=A0 a2=- b=- c=S0");
+    #[cfg(feature = "mutants")]
+    {
+        use crate::group::mutant::{Mutant, Mutants, within};
+        let bug = Mutants::of(&[Mutant::FirstStandbyDecides]);
+        assert_eq!(within(bug, || after("a=S0 b=- c=S0", 1, 1)), "a=A0 b=S0 c=-");
+    }
 }
 
 #[test]

@@ -22,10 +22,13 @@
 //! | `relations.rs` | a state of a proof |
 //! | `abstraction.rs` | what a model supplies, and the check of one step |
 //! | `link.rs` | the search with history |
+//! | `long_state.rs`, `offsets.rs` | a state of a proof for real runs, whose logs are long |
 
 mod abstraction;
 mod formula;
 mod link;
+mod long_state;
+mod offsets;
 mod parse;
 mod relations;
 
@@ -34,6 +37,7 @@ use std::fmt;
 pub use abstraction::AbstractStep;
 pub(in crate::model) use abstraction::{Abstraction, Call, explain_path, is_allowed};
 pub use link::{Link, LinkError, Refusal, StepCount, link};
+pub use long_state::LongState;
 pub(in crate::model) use parse::Proof;
 pub(in crate::model) use relations::Relations;
 

@@ -14,12 +14,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use hashbrown::HashMap;
 
-use super::Packed;
 use super::parts::{NODES, Parts};
 use super::results::Results;
 use super::steps::{Frame, Key, NodeInfo};
 use super::store::{Library, Span, Store};
 use super::views::Views;
+use super::{Message, Packed};
 use crate::model::kit::per_thread::PerThread;
 use crate::model::quorum::QuorumModel;
 use crate::quorum::properties::Violations;
@@ -53,7 +53,8 @@ impl fmt::Debug for Memos {
 }
 
 impl Memos {
-    /// Calls `visit` with the witnesses and the encoded state of each successor of `state`.
+    /// Calls `visit` with the witnesses and the encoded state of each successor of `state` that
+    /// involves no held message.
     pub(crate) fn successors(
         &self,
         model: &QuorumModel,
@@ -149,7 +150,8 @@ impl Memo {
         self.results.resolve(&self.library, &self.frames);
         let mut signatures = infos.map(|info| info.signature);
         signatures[world.count()..].fill(u64::MAX);
-        self.results.encode(&world, &signatures);
+        let messages: Vec<_> = state.messages.iter().copied().map(Message::unpack).collect();
+        self.results.encode(&world, &signatures, &messages);
         &self.results
     }
 

@@ -216,7 +216,7 @@ impl Packed {
         }
     }
 
-    /// The same world without messages in flight, to compare network models.
+    /// The same world without messages in flight, to compare bounds of the network.
     #[must_use]
     pub fn node_state(&self) -> Self {
         Self::canonical(&self.world().without_messages(), 0)
@@ -294,11 +294,7 @@ pub(super) fn pack_unrenamed(world: &World, violations: Violations) -> Packed {
 /// Packs a world with its nodes in this order. Values without a name are named in order of
 /// appearance.
 fn pack_as(world: &World, order: &[u8], values: [Value; 16], violations: Violations) -> Packed {
-    let mut places = [0; 8];
-    for (place, node) in order.iter().enumerate() {
-        places[usize::from(*node)] = place as u8;
-    }
-    let mut names = Renaming { nodes: &places, values, named: 0 };
+    let mut names = Renaming { nodes: &places_in(order), values, named: 0 };
     let mut to = Bits::default();
     to.put(world.nodes.len() as u64, ID);
     to.put(world.network as u64, NETWORK);
@@ -321,6 +317,15 @@ fn pack_as(world: &World, order: &[u8], values: [Value; 16], violations: Violati
     }
     let messages = pack_messages(world, &names).into();
     Packed { bits: to.words(), messages, violations }
+}
+
+/// The position of each node in this order.
+fn places_in(order: &[u8]) -> [u8; 8] {
+    let mut places = [0; 8];
+    for (place, node) in order.iter().enumerate() {
+        places[usize::from(*node)] = place as u8;
+    }
+    places
 }
 
 /// Writes one node under its new names, in a world whose nodes are in this order.

@@ -1,8 +1,9 @@
-//! An encoded world with static voters and no messages in flight, split into
+//! An encoded world with static voters, without its messages in flight, split into
 //! [`pieces`](super::pieces).
 
 use super::pieces::{Log, Names, Piece};
 use super::{Bits, CRASHES, ID, IDENTITY, MAX_NODES, NETWORK, OFFSET, Packed, SNAPSHOTS, WORDS};
+use super::{Message, Renaming, SAME_VALUES, places_in, smallest};
 use crate::model::kit::symmetry::permute_ties;
 
 /// The length of arrays with an item for each node.
@@ -40,7 +41,7 @@ impl Parts {
         let constants = from.get(CONSTANTS) as u8;
         let (crashes, used) = (from.get(CRASHES) as u8, from.get(OFFSET) as u8);
         let voters_change = from.get(1) == 1;
-        debug_assert!(!voters_change && state.messages.is_empty(), "{state:?} has no parts");
+        debug_assert!(!voters_change, "{state:?} has no parts");
         let committed = Log::read(&mut from);
         let mut parts =
             Self { constants, crashes, used, committed, nodes: [Piece::default(); NODES] };
@@ -94,6 +95,19 @@ impl<'a> Parts<&'a Piece> {
             ties |= u32::from(place > smaller) << place;
         }
         if ties == 0 { self.encode_in(order) } else { self.smallest(order, signatures, ties) }
+    }
+
+    /// Does the same for a world with these messages in flight, and with at most one value.
+    pub(super) fn canonical_with(&self, signatures: &[u64; NODES], messages: &[Message]) -> Packed {
+        let mut order = IDENTITY;
+        let order = &mut order[..self.count()];
+        order.sort_unstable_by_key(|node| signatures[usize::from(*node)]);
+        smallest(order, signatures, |order| {
+            let mut names = Renaming { nodes: &places_in(order), values: SAME_VALUES, named: 0 };
+            let mut messages: Box<[u128]> = messages.iter().map(|it| it.pack(&mut names)).collect();
+            messages.sort_unstable();
+            Packed { bits: self.encode_in(order), messages, violations: 0 }
+        })
     }
 
     /// Returns the smallest encoding of all orders that keep the signatures ascending. `ties` has a

@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
-use super::encode_bits;
 use super::parts::{NODES, Parts};
 use super::steps::{Change, ChangedNode, Frame};
 use super::store::{Library, Step, UNCHANGED};
+use super::{Message, Packed, encode_bits};
 
 /// Number of slots in [`Results::similar`].
 const SLOTS: usize = 256;
@@ -104,8 +104,14 @@ impl Results {
         }
     }
 
-    /// Encodes each distinct result from a world whose nodes have these signatures.
-    pub(super) fn encode(&mut self, world: &Parts, signatures: &[u64; NODES]) {
+    /// Encodes each distinct result from a world whose nodes have these signatures. Its messages
+    /// stay in flight.
+    pub(super) fn encode(
+        &mut self,
+        world: &Parts,
+        signatures: &[u64; NODES],
+        messages: &[Message],
+    ) {
         let before = world.borrowed();
         for Distinct { nodes, change, encoded } in &mut self.distinct {
             let (mut world, mut signatures) = (before, *signatures);
@@ -117,7 +123,12 @@ impl Results {
             world.used += change.proposed;
             world.crashes -= change.crashed;
             let start = self.bytes.len();
-            encode_bits(&world.canonical(&signatures), change.violations, &mut self.bytes);
+            if messages.is_empty() {
+                encode_bits(&world.canonical(&signatures), change.violations, &mut self.bytes);
+            } else {
+                let state = world.canonical_with(&signatures, messages);
+                Packed { violations: change.violations, ..state }.encode(&mut self.bytes);
+            }
             *encoded = start..self.bytes.len();
         }
     }

@@ -102,10 +102,11 @@ impl Writer {
     }
 
     /// Writes a node. The beginning of its log is that of the committed entries.
-    fn node(&mut self, Node { state, log, .. }: &Node, committed: &[Entry<Value>]) {
+    fn node(&mut self, Node { state, log, promised, .. }: &Node, committed: &[Entry<Value>]) {
         let common = common_prefix(log, committed);
         self.count(common);
         self.entries(&log[common..]);
+        self.number(*promised);
         self.number(state.log.flushed.0);
         self.high_watermark(state.high_watermark);
         self.number(state.election.epoch.0);
@@ -234,7 +235,7 @@ impl Reader<'_> {
 
     fn node(&mut self, nodes: u8, node: u8, committed: &[Entry<Value>]) -> Node {
         let common = committed[..usize::from(self.number())].to_vec();
-        let log = self.entries(common);
+        let (log, promised) = (self.entries(common), self.number() == 1);
         let (flushed, high_watermark) = (self.offset(), self.high_watermark());
         let (epoch, leader, voted) = (self.epoch(), self.optional_id(), self.optional_id());
         let state = State {
@@ -248,7 +249,7 @@ impl Reader<'_> {
             loss: None,
             is_contradicted: false,
         };
-        Node { state, log, promised: false, known: Offset::ZERO }
+        Node { state, log, promised, known: Offset::ZERO }
     }
 
     fn role(&mut self) -> Role {

@@ -1,5 +1,5 @@
-//! The model for real runs: static voters and a [bag](Network::Bag) of messages, without the bounds
-//! on values and messages that keep a search finite.
+//! The model for real runs: static voters, without the bounds on values and on messages in flight
+//! that keep a search finite.
 //!
 //! [`Successors`] computes its actions, as for [`QuorumModel`](super::QuorumModel). Only the form
 //! of its states differs, because a packed one has no space for long logs.
@@ -68,11 +68,11 @@ impl UnboundedModel {
     /// themselves; [`World::violations`] has those of the resulting worlds.
     pub fn following(&self, world: &World, scope: Scope<'_>) -> Vec<Successor> {
         let mut successors = Successors::new(world, self.bounds);
-        successors.extra_messages = usize::MAX;
+        successors.checks_proof = false;
         match scope {
-            Scope::All => successors.add_all(),
+            Scope::All => successors.add_all(usize::MAX),
             Scope::Node(node) => successors.add_node(index(node)),
-            Scope::Pair(from, to) => successors.add_pair(index(from), index(to)),
+            Scope::Pair(from, to) => successors.hold_back(index(from), index(to)),
             Scope::Message(message) => {
                 if world.messages.iter().any(|it| **it == *message) {
                     successors.add_message(message);

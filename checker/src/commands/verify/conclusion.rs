@@ -1,0 +1,52 @@
+//! The last three lines of `verify`: what was searched, what ran, and what connects them.
+
+use super::row::{Outcome, Row};
+use crate::report::{grouped, singular};
+
+/// Returns each line with its name.
+pub(super) fn lines(rows: &[Row]) -> [(&'static str, String); 3] {
+    [("searched", searched(rows)), ("ran", ran(rows)), ("connected", connected(rows))]
+}
+
+fn searched(rows: &[Row]) -> String {
+    let complete = || rows.iter().filter(|row| row.is_search() && row.outcome == Outcome::Complete);
+    let states: u64 = complete().filter_map(|row| row.size).map(|(states, _)| states).sum();
+    if states == 0 {
+        return "no search is complete".to_owned();
+    }
+    let bound = |row: &Row, name: &str| row.fields["bounds"][name].as_u64().unwrap_or(0);
+    let quorum = || complete().filter(|row| (row.subject, row.check) == ("quorum", "safety"));
+    let mut parts = vec![format!("{} states", grouped(states))];
+    if quorum()
+        .any(|it| bound(it, "nodes") > 1 && bound(it, "epochs") > 1 && bound(it, "values") > 0)
+    {
+        parts.push("a failover with a value".to_owned());
+    }
+    let voters = quorum().filter(|it| bound(it, "inFlight") > 0).map(|it| bound(it, "nodes")).max();
+    parts.extend(voters.map(|voters| format!("late messages with {voters} voters")));
+    if complete().any(|row| row.check == "by Stateright") {
+        parts.push("a second opinion".to_owned());
+    }
+    parts.join(", ")
+}
+
+fn ran(rows: &[Row]) -> String {
+    match rows.iter().find(|row| row.check == "run") {
+        Some(run) if run.outcome == Outcome::Complete => {
+            singular(&format!("{} over TCP: {}", run.size_text(), run.details))
+        }
+        _ => "no real run is complete".to_owned(),
+    }
+}
+
+fn connected(rows: &[Row]) -> String {
+    let paths: Vec<_> = rows.iter().filter(|row| row.is_path() && !row.is_detail()).collect();
+    if rows.iter().any(|row| row.outcome == Outcome::Refused) {
+        "no: the run deviates"
+    } else if !paths.is_empty() && paths.iter().all(|row| row.outcome == Outcome::Accepted) {
+        "the run is a path of the same models, in larger bounds, and of the quorum's proof"
+    } else {
+        "not shown: no complete run was mapped to the proof and both models"
+    }
+    .to_owned()
+}
