@@ -56,7 +56,7 @@ pub(super) fn follow(traces: &[PathBuf], requires_paths: bool) -> Result<Accepte
     Ok(Accepted { text, json: json!({ "models": models }), sentence })
 }
 
-/// Adds the rule of the proof that a run breaks to its rejection by the cores. The proof judges
+/// Adds the rule of the proof that a run breaks to its rejection by the cores. The proof checks
 /// what the nodes have done, whichever core they ran.
 pub(super) fn with_broken_rule(traces: &[PathBuf], rejection: Rejection) -> Rejection {
     let Err(error @ NotFollowed::Unproved { .. }) = proof::follow(traces) else { return rejection };
