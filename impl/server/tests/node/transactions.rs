@@ -275,23 +275,36 @@ async fn offsets_are_committed_by_topic_id_since_version_6() {
     node.stop().await;
 }
 
+/// Writes three records in a transaction, and returns their offset. A transaction that expires
+/// before its records are appended is repeated with twice the timeout.
+async fn open_transaction(node: &Node, id: &'static str, mut timeout_ms: u64) -> (Writer, i64) {
+    loop {
+        let mut writer = Writer::new(node, Support::Adds, id, timeout_ms).await;
+        let offset = fetch(&mut writer.client).await.high_watermark;
+        match writer.write().await {
+            ErrorCode::NONE => return (writer, offset),
+            ErrorCode::INVALID_PRODUCER_EPOCH => writer.reaches(node, "CompleteAbort").await,
+            error => panic!("{error:?}"),
+        }
+        timeout_ms *= 2;
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_expired_transaction_is_aborted() {
     let (dir, node) = fresh(&ONE_BROKER).await;
     connect(&node, BROKER).await.call(7, &create(&["t"], 1)).await;
-    let mut writer = Writer::new(&node, Support::Adds, "id", 1).await;
-    assert_eq!(writer.write().await, ErrorCode::NONE);
+    let (mut writer, first) = open_transaction(&node, "id", 1).await;
     writer.reaches(&node, "CompleteAbort").await;
-    assert_eq!(read(&node, 4).await, [0]);
+    assert_eq!(read(&node, first + 4).await, [first]);
     assert_eq!(writer.end(true).await, ErrorCode::PRODUCER_FENCED);
 
     // A restarted coordinator also aborts expired transactions.
-    let mut other = Writer::new(&node, Support::Adds, "other", 3_000).await;
-    assert_eq!(other.write().await, ErrorCode::NONE);
+    let (other, second) = open_transaction(&node, "other", 3_000).await;
     node.stop().await;
     let node = start(dir.path(), &ONE_BROKER).await;
     other.reaches(&node, "CompleteAbort").await;
-    assert_eq!(read(&node, 8).await, [0, 4]);
+    assert_eq!(read(&node, second + 4).await, [first, second]);
     node.stop().await;
 }
 
