@@ -1,6 +1,7 @@
 //! `replay`: compares traces of running nodes with the cores, and then with the models.
 
-mod models;
+mod files;
+pub mod models;
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -15,7 +16,7 @@ use serde_json::json;
 use super::{Status, print};
 use crate::html;
 use crate::recording::{self, Refusal};
-use crate::report::Verdict;
+use crate::report::{Verdict, singular};
 
 #[derive(clap::Args)]
 pub(crate) struct ReplayArgs {
@@ -61,6 +62,10 @@ impl From<Losses> for Durability {
         }
     }
 }
+
+/// Why correct nodes may have a message in their traces that no other trace has sent.
+const OTHER_CAUSES: &str = "note         this also happens if the sender's trace is cut short, or \
+                            is from another run";
 
 /// The result for accepted traces, as text and as JSON, or the reason for a rejection.
 type Outcome = Result<(String, serde_json::Value), Rejection>;
@@ -114,7 +119,11 @@ impl From<&ReplayError> for Rejection {
             }
             _ => None,
         };
-        Self { why: error.to_string(), place, refusal, deviates: true }
+        let why = match error {
+            ReplayError::Waiting(_) => format!("{error}\n{OTHER_CAUSES}"),
+            _ => error.to_string(),
+        };
+        Self { why, place, refusal, deviates: true }
     }
 }
 
@@ -123,7 +132,9 @@ impl From<&ReplayError> for Rejection {
 pub(super) fn run(args: &ReplayArgs) -> Status {
     let traces = Traces::find(&args.files).map_err(|error| error.to_string())?;
     let (replayed, cases) = Cases::of(|| with_cores(&traces, args.dir.as_deref(), args.losses));
-    let (mut outcomes, checked) = replayed?;
+    let notes = files::notes(&traces);
+    let with_notes = |text: String| notes.iter().fold(text, |text, note| format!("{text}\n{note}"));
+    let (mut outcomes, checked) = replayed.map_err(with_notes)?;
     outcomes.push(Ok((cases.to_string(), json!({ "rules": cases }))));
     let counts = checked.counts();
     let text = counts.map(|(subject, count)| format!("{subject} {count}")).join(", ");
@@ -138,11 +149,12 @@ pub(super) fn run(args: &ReplayArgs) -> Status {
     let outcome = outcome.and_then(|(text, json)| {
         let models = models::follow(&args.files, args.require_paths)?;
         Ok(Accepted {
-            text: format!("{text}\n{}", models.text),
+            text: with_notes(format!("{text}\n{}", models.text.trim_end())) + "\n",
             json: merged([json, models.json]),
             sentence: format!("the cores take every step, and {}", models.sentence),
         })
     });
+    let outcome = outcome.map_err(|it| Rejection { why: with_notes(it.why), ..it });
     if let Some(path) = &args.html {
         let page = page(&traces, &outcome, &text)?;
         html::Page::create(path)?.write(&page)?;
@@ -273,9 +285,10 @@ fn all_brokers(
     let mut text = format!("partitions   {partitions}, with {committed} committed records\n");
     for (id, node) in nodes {
         let broker_trace::NodeReplayed { starts, events, effects, found, torn, gaps } = node;
+        let starts = count(*starts, "starts");
         let _ = writeln!(
             text,
-            "node {id:<7} {starts} starts, {found} logs found again, {events} events, {effects} effects, {torn} torn lines, {gaps} gaps"
+            "node {id:<7} {starts}, {found} logs found again, {events} events, {effects} effects, {torn} torn lines, {gaps} gaps"
         );
     }
     let nodes = nodes.iter().map(|(id, node)| {
@@ -364,6 +377,10 @@ fn report(outcome: Result<Accepted, Rejection>, as_json: bool) -> Status {
     Ok(code)
 }
 
+fn count(number: u64, plural: &str) -> String {
+    singular(&format!("{number} {plural}"))
+}
+
 fn all_accepted(together: &Together) -> String {
     let Together { nodes, committed, messages } = together;
     let mut text = format!(
@@ -371,9 +388,10 @@ fn all_accepted(together: &Together) -> String {
 committed    everything below {committed}\n"
     );
     for (id, Replayed { starts, events, effects, torn, .. }) in nodes {
+        let starts = count(*starts, "starts");
         let _ = writeln!(
             text,
-            "node {id:<7} {starts} starts, {events} events, {effects} effects, {torn} torn lines"
+            "node {id:<7} {starts}, {events} events, {effects} effects, {torn} torn lines"
         );
     }
     text
@@ -404,8 +422,9 @@ fn all_as_json(together: &Together) -> serde_json::Value {
 fn accepted(replayed: &Replayed, compared: Option<Compared>) -> String {
     let Replayed { starts, events, effects, torn, high_watermark, .. } = replayed;
     let end = high_watermark.map_or("nothing".to_owned(), |end| format!("everything below {end}"));
+    let starts = count(*starts, "starts");
     let mut text = format!(
-        "trace        {starts} starts, {events} events, {effects} effects, {torn} torn lines
+        "trace        {starts}, {events} events, {effects} effects, {torn} torn lines
 committed    {end}\n"
     );
     if let Some(Compared { batches, older, end }) = compared {

@@ -56,7 +56,7 @@ impl Lines {
         (self.traces.front().map(|trace| trace.name.clone()).unwrap_or_default(), self.read)
     }
 
-    pub fn read_line(&mut self) -> Result<Option<String>, ReplayError> {
+    pub fn read_line(&mut self) -> Result<Option<Vec<u8>>, ReplayError> {
         while let Some(trace) = self.traces.front_mut() {
             let position = trace.position;
             while let Some((_, file)) = trace.tampered.pop_front_if(|(at, _)| *at <= position) {
@@ -67,8 +67,7 @@ impl Lines {
             if read.map_err(|error| ReplayError::Read(trace.name.clone(), error))? > 0 {
                 self.read += 1;
                 trace.position += line.len() as u64;
-                // Invalid UTF-8 is not a valid record either, so the caller reports it.
-                return Ok(Some(String::from_utf8_lossy(&line).into_owned()));
+                return Ok(Some(line));
             }
             if self.traces.len() == 1 {
                 break;

@@ -14,6 +14,9 @@ use crate::report::grouped;
 /// The rule of `--require-paths` in JSON.
 const RULE: &str = "RunIsPathOfModel";
 
+/// The results for `proof`, `quorum` and `lifecycle`, with these names.
+pub type Results = [(&'static str, Result<Followed, NotFollowed>); 3];
+
 /// Returns the report on the proof and both models. A correct run may exceed a model, so a run that
 /// is no path is rejected only if paths are required.
 pub(super) fn follow(traces: &[PathBuf], requires_paths: bool) -> Result<Accepted, Rejection> {
@@ -22,13 +25,7 @@ pub(super) fn follow(traces: &[PathBuf], requires_paths: bool) -> Result<Accepte
         ("quorum", quorum::follow(traces)),
         ("lifecycle", lifecycle::follow(traces)),
     ];
-    // Where only one of them has a mapping, the proof stands in for the model, or the reverse.
-    let has_quorum = results[..2].iter().any(|(_, result)| result.is_ok());
-    let errors = results.iter().filter_map(|(name, result)| Some((*name, result.as_ref().err()?)));
-    let mut errors = errors.filter(|_| requires_paths);
-    let deviation = errors.clone().find(|(_, error)| error.place().is_some());
-    let gap = errors.find(|(name, _)| *name == "lifecycle" || !has_quorum);
-    if let Some((name, error)) = deviation.or(gap) {
+    if requires_paths && let Some((name, error)) = missing_path(&results) {
         return Err(rejection(name, error));
     }
 
@@ -54,6 +51,15 @@ pub(super) fn follow(traces: &[PathBuf], requires_paths: bool) -> Result<Accepte
     }
     let sentence = format!("the run is {}", phrases.join("; "));
     Ok(Accepted { text, json: json!({ "models": models }), sentence })
+}
+
+/// Returns the first deviation, or else the first required comparison that was not possible.
+pub fn missing_path(results: &Results) -> Option<(&'static str, &NotFollowed)> {
+    // Where only one of them has a mapping, the proof stands in for the model, or the reverse.
+    let has_quorum = results[..2].iter().any(|(_, result)| result.is_ok());
+    let mut errors = results.iter().filter_map(|(name, it)| Some((*name, it.as_ref().err()?)));
+    let deviation = errors.clone().find(|(_, error)| error.place().is_some());
+    deviation.or_else(|| errors.find(|(name, _)| *name == "lifecycle" || !has_quorum))
 }
 
 /// Adds the rule of the proof that a run breaks to its rejection by the cores. The proof checks

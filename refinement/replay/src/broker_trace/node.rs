@@ -50,7 +50,7 @@ impl Node {
 
     /// Reads the next line.
     pub(super) fn read(&mut self) -> Result<(), ReplayError> {
-        self.next = self.lines.read_line()?.map(|line| parse_line(line.as_bytes()));
+        self.next = self.lines.read_line()?.map(|line| parse_line(&line));
         Ok(())
     }
 

@@ -72,7 +72,7 @@ impl History {
             place.line += 1;
             let line = place.line;
             let refused = |why| ReplayError::Refused { file: file.to_owned(), line, why };
-            let record = serde_json::from_slice::<TraceRecord>(text.as_bytes());
+            let record = serde_json::from_slice::<TraceRecord>(&text);
             // An incomplete line is valid if a crash follows.
             if let Some(error) = torn.take()
                 && !matches!(record, Ok(TraceRecord::Start { .. } | TraceRecord::Gap))

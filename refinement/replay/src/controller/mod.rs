@@ -188,7 +188,7 @@ impl Controllers {
             place.line += 1;
             let line = place.line;
             let refused = |why| ReplayError::Refused { file: file.to_owned(), line, why };
-            let record = match serde_json::from_slice(text.as_bytes()) {
+            let record = match serde_json::from_slice(&text) {
                 Ok(record) => record,
                 // An incomplete line is valid if a crash follows.
                 Err(error) if torn.is_none() => {

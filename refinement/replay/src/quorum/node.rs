@@ -89,7 +89,7 @@ impl Node {
     /// Reads the next line.
     pub(super) fn read(&mut self) -> Result<(), ReplayError> {
         let line = self.lines.read_line()?;
-        self.next = line.map(|line| parse_line(line.as_bytes()).map_err(|error| error.to_string()));
+        self.next = line.map(|line| parse_line(&line).map_err(|error| error.to_string()));
         Ok(())
     }
 
