@@ -285,6 +285,7 @@ part_models() {
     local bounds
     for bounds in '3 2 2' '3 4 0' '4 1 1' '3 2 1 --snapshots' '3 2 0 --in-flight 1' '2 3 0 --in-flight 1' \
         '2 1 1 --voters 2 --adds 1 --removes 1 --in-flight 1' '2 2 0 --voters 2 --removes 1 --in-flight 1' '2 2 0 --voters 2 --recovers --in-flight 1' \
+        '2 1 0 --voters 2 --adds 1 --removes 1 --wipes 1 --in-flight 1' \
         '3 1 1 --voters 2 --adds 1 --removes 1' '3 2 0 --voters 3 --removes 1' '3 1 1 --voters 3 --wipes 1' '3 1 1 --upgrade' \
         '3 2 0 --voters 3 --recovers --wipes 1 --adds 1' '3 2 0 --voters 2 --recovers --adds 1'; do
         # shellcheck disable=SC2086

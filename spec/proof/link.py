@@ -66,6 +66,8 @@ LINKS = {
             "--nodes 2 --epochs 2 --values 0 --upgrade",
             "--epochs 1 --values 0 --in-flight 1 --histories 1",
             "--nodes 2 --epochs 2 --values 0 --in-flight 1",
+            "--nodes 2 --epochs 1 --values 1 --snapshots stored --in-flight 1 --histories 1",
+            "--nodes 2 --epochs 1 --values 0 --voters 2 --adds 1 --removes 1 --wipes 1 --crashes 0 --in-flight 1 --histories 1",
             "--nodes 2 --epochs 2 --values 0 --voters 1 --adds 1 --in-flight 1 --histories 1",
             "--nodes 2 --epochs 2 --values 0 --voters 2 --adds 1 --removes 1 --wipes 1 --histories 1",
         ],

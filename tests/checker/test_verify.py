@@ -99,6 +99,7 @@ def test_one_node(tmp_path):
     has(paths, "--in-flight", "--with offline", "kinds of actions", "not mapped: probe")
     # After its crash the only replica is elected uncleanly, which has no mapping. Three nodes must have a return to the ISR.
     has(paths, "note: numbers-0 does not fit the model", "note: leaders and ISRs are not checked")
+    assert text.rstrip().endswith("except for leaders and ISRs")
     assert processes_in(traces) == []
     run(KRAFTIG_CHECK, "replay", traces)
 

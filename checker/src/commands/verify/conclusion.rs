@@ -2,6 +2,7 @@
 
 use super::row::{Outcome, Row};
 use crate::report::{grouped, singular};
+use crate::runs::lifecycle::WITHOUT_PARTITION;
 
 /// Returns each line with its name.
 pub(super) fn lines(rows: &[Row]) -> [(&'static str, String); 3] {
@@ -43,10 +44,12 @@ fn connected(rows: &[Row]) -> String {
     let paths: Vec<_> = rows.iter().filter(|row| row.is_path() && !row.is_detail()).collect();
     if rows.iter().any(|row| row.outcome == Outcome::Refused) {
         "no: the run deviates"
-    } else if !paths.is_empty() && paths.iter().all(|row| row.outcome == Outcome::Accepted) {
-        "the run is a path of the same models, in larger bounds, and of the quorum's proof"
-    } else {
+    } else if paths.is_empty() || paths.iter().any(|row| row.outcome != Outcome::Accepted) {
         "not shown: no complete run was mapped to the proof and both models"
+    } else if rows.iter().any(|row| row.details == WITHOUT_PARTITION) {
+        "the run is a path of the same models and of the quorum's proof, except for leaders and ISRs"
+    } else {
+        "the run is a path of the same models, in larger bounds, and of the quorum's proof"
     }
     .to_owned()
 }

@@ -78,6 +78,11 @@ pub(super) fn run(
 
 /// A stalled machine can cause what the models lack, such as an empty ISR. Such a run is repeated,
 /// but never one that fails.
+pub fn is_repeated(rows: &[Row]) -> bool {
+    rows.iter().any(|row| row.is_path() && row.problem.is_some())
+        && !rows.iter().any(|row| row.outcome.is_failure())
+}
+
 fn run_in(
     directory: &Path,
     programs: &Programs,
@@ -86,8 +91,7 @@ fn run_in(
 ) -> Result<RealRun, String> {
     let mut run = run_once(directory, programs, options, clock)?;
     for _ in 1..MAX_RUNS {
-        let lacks_path = run.rows.iter().any(|row| row.is_path() && row.problem.is_some());
-        if !lacks_path || run.rows.iter().any(|row| row.outcome.is_failure()) || clock.is_over() {
+        if !is_repeated(&run.rows) || clock.is_over() {
             break;
         }
         remove_files(directory, options.nodes)

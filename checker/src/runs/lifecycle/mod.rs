@@ -37,6 +37,7 @@ use brokers::{Broker, Change};
 use decisions::{Decisions, Input, place_of};
 use offsets::Offsets;
 use partition::Selected;
+pub use partition::{Growth, WITHOUT_PARTITION};
 use path::Path;
 
 /// A probe is mapped to the end of a session.

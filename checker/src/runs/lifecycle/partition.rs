@@ -13,6 +13,9 @@ const MIN_ISR: usize = 2;
 /// Maximum number of topics whose first partition is tried.
 const MAX_TOPICS: usize = 16;
 
+/// The note on a run in which no partition is selected.
+pub const WITHOUT_PARTITION: &str = "leaders and ISRs are not checked: no partition fits the model";
+
 /// The first partition of a topic.
 pub(super) struct Selected {
     topic: String,
@@ -39,7 +42,7 @@ impl Selected {
             };
             notes.push(format!("{name}-0 does not fit the model at {}", place_of(misfit)));
         }
-        notes.push("leaders and ISRs are not checked: no partition fits the model".to_owned());
+        notes.push(WITHOUT_PARTITION.to_owned());
         (None, notes)
     }
 
@@ -99,13 +102,15 @@ impl Selected {
 
 /// A change of the partition that is no decision on a broker. Brokers have the model's numbers.
 #[derive(Clone, Copy)]
-pub(super) enum Growth {
+#[expect(missing_docs, reason = "it is public only for its test")]
+pub enum Growth {
     Creation { leader: u8 },
     Join { leader: u8, follower: u8 },
 }
 
 impl Growth {
-    pub(super) fn of(before: &Leaders, after: &Leaders) -> Option<Self> {
+    /// Returns the change between two states of the partition, if it is one of these.
+    pub fn of(before: &Leaders, after: &Leaders) -> Option<Self> {
         let leader = after.leader?;
         if *before == Leaders::default() {
             return Some(Self::Creation { leader });

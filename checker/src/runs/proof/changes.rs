@@ -45,7 +45,7 @@ pub(super) enum Change {
     /// It restarts with a log of this length.
     Crash(Offset),
     Commit(Offset),
-    /// As a follower, it takes these batches as committed.
+    /// As a follower, or at a start, it takes these batches as committed.
     Learn(Offset),
 }
 
@@ -150,6 +150,10 @@ impl Reader {
         };
         self.push(Change::Crash(end));
         self.flush(end);
+        // A start takes its snapshot as committed, without an effect.
+        if !log.latest.is_none() {
+            self.push(Change::Learn(log.latest.end));
+        }
     }
 
     /// Processes a line that is no start.

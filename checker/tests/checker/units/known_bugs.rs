@@ -63,6 +63,7 @@ fn a_report_names_what_it_does_not_check() {
     let bounds = ["", "--epochs 1", "--nodes 2"];
     let truncations = bounds.map(|it| leaves_out(it, &[], "NoTruncationBelowHighWatermark"));
     assert_eq!(truncations, [false, true, true]);
-    let rules = ["", "--rules"].map(|it| leaves_out(it, &["grants-twice"], "StepsAreProved"));
-    assert_eq!(rules, [true, false]);
+    let flags = ["", "--rules", "--in-flight 1", "--in-flight 1 --rules"];
+    let rules = flags.map(|it| leaves_out(it, &["grants-twice"], "StepsAreProved"));
+    assert_eq!(rules, [true, false, true, false]);
 }

@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::PathBuf;
 
-use kraftig_checker::runs::lifecycle::{Cluster, follow, run};
+use kraftig_checker::runs::lifecycle::{Cluster, Growth, follow, run};
 use kraftig_checker::runs::{NotFollowed, Run};
-use kraftig_spec::model::lifecycle::{ActionKind, Bounds, MAX_EVENTS, Switches};
+use kraftig_spec::model::lifecycle::{ActionKind, Bounds, Leaders, MAX_EVENTS, Switches};
 
 fn recorded() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../refinement/replay/tests/traces/cluster")
@@ -71,4 +71,12 @@ fn what_has_no_mapping_is_reported() {
     let error =
         error_after(r#""controlledShutdownEnable":true"#, r#""controlledShutdownEnable":false"#);
     assert!(matches!(error, NotFollowed::Unmapped(_)), "{error}");
+}
+
+#[test]
+fn a_join_adds_one_follower_and_removes_none() {
+    let led = |isr: &[u8]| Leaders { leader: Some(0), isr: isr.to_vec(), elr: Vec::new() };
+    let joins = |before, after| Growth::of(&led(before), &led(after)).is_some();
+    assert!(joins(&[0, 1], &[0, 1, 2]));
+    assert!(!joins(&[0, 1], &[0, 2]) && !joins(&[0], &[0, 1, 2]));
 }

@@ -76,11 +76,19 @@ fn lines(id: i32, command: &str) -> Vec<TraceRecord<u32>> {
         "commit" => vec![Effect::AdvanceHighWatermark { to: offset(0) }],
         "flush" => return vec![TraceRecord::Event(Event::Flushed { end: offset(0) })],
         "restart" => {
-            let log = LogSummary { end: offset(1), ..LogSummary::default() };
+            let mut log = LogSummary { end: offset(1), ..LogSummary::default() };
+            if numbers.len() > 2 {
+                log.latest = SnapshotId { end: offset(2), epoch };
+                log.start = log.latest;
+            }
             let restored = Restored { election: election(None), log, snapshot_voters: None };
             return vec![start(key(id, 1), &[1, 2, 3], restored)];
         }
-        "wipe" => return vec![start(key(id, 2), &[], Restored::default())],
+        "wipe" => {
+            let restored = Restored { election: election(None), ..Restored::default() };
+            return vec![start(key(id, 2), &[], restored)];
+        }
+        "effect" => return vec![TraceRecord::Effect(Effect::Flush)],
         _ => panic!("{command}"),
     };
     let effects = effects.into_iter().map(TraceRecord::Effect);
@@ -93,11 +101,14 @@ fn verdict(nodes: &str) -> String {
     let nodes = nodes.replace("LEADER", LEADER).replace("FOLLOWER", FOLLOWER);
     let (directory, mut files) = (tempfile::tempdir().unwrap(), Vec::new());
     for (id, commands) in (1..).zip(nodes.split(';')) {
-        let mut trace = vec![start(key(id, 1), &[1, 2, 3], Restored::default())];
-        trace.extend(commands.split(',').flat_map(|command| lines(id, command.trim())));
-        let lines: Vec<_> = trace.iter().map(|line| serde_json::to_string(line).unwrap()).collect();
+        let text = |line: &TraceRecord<u32>| serde_json::to_string(line).unwrap();
+        let mut trace = vec![text(&start(key(id, 1), &[1, 2, 3], Restored::default()))];
+        trace.extend(commands.split(',').flat_map(|command| match command.trim() {
+            "torn" => vec!["{".to_owned()],
+            command => lines(id, command).iter().map(text).collect(),
+        }));
         files.push(directory.path().join(id.to_string()));
-        fs::write(files.last().unwrap(), lines.join("\n")).unwrap();
+        fs::write(files.last().unwrap(), trace.join("\n")).unwrap();
     }
     match follow(&files) {
         Ok(_) => "a path".to_owned(),
@@ -170,5 +181,41 @@ fn changes_of_voters() {
         "LEADER, voters 1 2 1 2, voters 1 3 1; FOLLOWER; => 1: the last change is committed",
         "vote 1 1, lead 1 1, voters 1 2 1 2; FOLLOWER;
          => 1: a record of the leader's epoch is committed",
+    ]);
+}
+
+#[test]
+fn a_crash_does_not_undo_a_write_that_a_later_line_confirms() {
+    check(&["LEADER; vote 1 3, effect, restart 0 0, FOLLOWER; vote 1 3
+         => 2: the voter has not voted for another candidate"]);
+}
+
+#[test]
+fn a_follower_does_not_take_its_divergent_batch_as_committed() {
+    check(&["LEADER, append 1 2, flush 2, restart 1 2, enter 2, commit 2;
+         FOLLOWER, vote 2 2, lead 2 2, flush 2, commit 2; vote 2 2, fetch 1 1, fetch 2 2, flush 2
+         => 1: no leader has committed this batch"]);
+}
+
+#[test]
+fn incomplete_traces_are_not_followed_but_hide_no_broken_rule() {
+    check(&[
+        "LEADER; FOLLOWER, truncate 0 => 2: it keeps what the leader has",
+        "LEADER; FOLLOWER, torn, restart 1 1; => a path",
+    ]);
+    for (nodes, why) in [
+        ("LEADER; FOLLOWER, torn, commit 1;", "EOF while parsing"),
+        ("LEADER; FOLLOWER, wipe 1;", "does not begin with the node's first start"),
+    ] {
+        assert!(verdict(nodes).contains(why), "{}", verdict(nodes));
+    }
+}
+
+#[test]
+fn a_start_takes_only_a_snapshot_of_committed_batches() {
+    check(&[
+        "LEADER, append 1 2, flush 2, restart 1 2 1; FOLLOWER; => a path",
+        "LEADER, append 1 2, flush 2, restart 1 2 2; FOLLOWER;
+         => 1: no leader has committed this batch",
     ]);
 }

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use kraftig_checker::commands::verify::real_run::{lacking_event, path_rows};
+use kraftig_checker::commands::verify::real_run::{is_repeated, lacking_event, path_rows};
 use kraftig_checker::runs::{Followed, NotFollowed, Place};
 use kraftig_spec::model::lifecycle::ActionKind as Broker;
 use kraftig_spec::types::NodeId;
@@ -45,4 +45,14 @@ fn a_path_must_have_the_events_of_the_scenario() {
     assert_eq!([2, 3].map(|nodes| lacking_event(&path, nodes)), [None, Some("failover")]);
     path.kinds.insert(Broker::Failover.name(), 1);
     assert_eq!(lacking_event(&path, 3), Some("return to the ISR"));
+}
+
+#[test]
+fn a_run_without_a_mapping_is_repeated_unless_it_deviates() {
+    let place = Place { node: NodeId(1), file: PathBuf::new(), line: 1 };
+    let refusal = NotFollowed::NotAllowed { place, why: String::new() };
+    let mut rows = path_rows("quorum path", Err(NotFollowed::Unmapped(String::new())), 3);
+    assert!(is_repeated(&rows));
+    rows.extend(path_rows("proof path", Err(refusal), 3));
+    assert!(!is_repeated(&rows));
 }

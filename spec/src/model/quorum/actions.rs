@@ -155,7 +155,8 @@ impl Action {
 }
 
 impl World {
-    /// Returns all steps that change the world or violate a property.
+    /// Returns all steps that change the world or violate a property. At most one message is held
+    /// back.
     pub fn successors(&self, bounds: Bounds) -> Vec<Successor> {
         let mut successors = Successors::new(self, bounds);
         successors.add_all(self.network.in_flight().into());

@@ -13,17 +13,26 @@ use crate::quorum::{
 
 /// Returns the request of a step, with the response that its receiver has decided on.
 pub(super) fn message(before: &World, action: Action, after: &World) -> Option<Message> {
-    let Action::Rpc(Rpc { from, to, arrives, .. }) = action else {
+    let Action::Rpc(Rpc { from, to, arrives, sender: crash, .. }) = action else {
         return held_message(before, action, after).cloned();
     };
     let (sender, receiver) = (&before.nodes[index(from)], &before.nodes[index(to)]);
     let (_, request) = requests(&sender.state).into_iter().find(|(id, _)| *id == to)?;
     let count = arrives.map_or(usize::MAX, usize::from);
     let event = Event::<Value>::Requested { request: request.clone() };
-    let answer = step(&mut receiver.state.clone(), event).into_iter().find_map(|effect| {
+    let mut answer = step(&mut receiver.state.clone(), event).into_iter().find_map(|effect| {
         let Effect::Respond { response } = effect else { return None };
         Some(response.map(|read| batches(&receiver.log, *read, count)))
     });
+    // The model also lets the leader lack an older snapshot. Only the result shows which it chose.
+    if let (Request::FetchSnapshot(fetch), Some(response)) = (&request, &mut answer) {
+        let follower = &after.nodes[index(from)].state;
+        let has_given_up = matches!(follower.role, Role::Follower { download: None, .. })
+            && follower.log().latest != fetch.snapshot;
+        if has_given_up && crash.is_none() && response.error == Error::None {
+            response.error = Error::SnapshotNotFound;
+        }
+    }
     Some(Message { from, to, request, answer })
 }
 
@@ -86,7 +95,8 @@ pub(super) fn rules(
 ) -> Vec<&'static str> {
     let mut rules = vec![match (action, message) {
         (Action::Arrive(..), Some(message)) if !is_current(before, message) => {
-            "A response to an outdated request counts only for its epoch and its leader."
+            "A response to an outdated request counts only for its epoch and its leader. Kafka \
+             ignores it entirely."
         }
         (Action::Rpc(_) | Action::Receive(..) | Action::Arrive(..), Some(message)) => {
             rule_of_message(message)
@@ -127,7 +137,7 @@ fn rule_of_message(Message { request, answer, .. }: &Message) -> &'static str {
             "A request of an earlier epoch is rejected. The response has the later epoch."
         }
         _ if error == Error::InvalidRequest => {
-            "A node rejects a request that no member of its quorum can have sent."
+            "In kraftig, a node rejects a request that no member of its quorum can have sent."
         }
         _ if error == Error::InvalidVoterKey => "A node with another disk is another voter.",
         _ if matches!(error, Error::NotLeaderOrFollower | Error::UnknownLeaderEpoch) => {
@@ -135,11 +145,12 @@ fn rule_of_message(Message { request, answer, .. }: &Message) -> &'static str {
         }
         (Request::Vote(Vote { pre_vote: true, .. }), _) => {
             "A node without a working leader grants a pre-vote for a log that is at least as up to \
-             date as its own. It does not store the pre-vote."
+             date as its own. It does not store the pre-vote. In the model, a follower may have \
+             lost its leader at any time."
         }
         (Request::Vote(_), _) => {
-            "Until its epoch has a leader, a node votes for one candidate, whose log is at least \
-             as up to date as its own."
+            "Until it knows a leader of its epoch, a node votes for one candidate, whose log is \
+             at least as up to date as its own."
         }
         (Request::BeginQuorumEpoch(_), _) => "A new leader announces itself, and voters follow it.",
         (Request::EndQuorumEpoch(_), _) => {
@@ -181,7 +192,9 @@ fn rule_of_action(before: &World, action: Action) -> &'static str {
              are committed."
         }
         Action::Wipe(_) => "A node with a new disk is a new replica, and no voter.",
-        Action::Recover(_) => "After a lost majority, an operator makes one node the only voter.",
+        Action::Recover(_) => {
+            "In kraftig, an operator can make one node the only voter after a lost majority."
+        }
         Action::Send(_) | Action::Lose(_) | Action::Rpc(_) | Action::Receive(..) => {
             "The network may delay or lose any message. A node repeats its current requests."
         }
