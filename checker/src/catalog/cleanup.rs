@@ -53,9 +53,10 @@ impl Flags for CleanupFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
         let bounds = self.bounds();
         let (deletes, expires) = (bounds.has(Switch::Deletions), bounds.has(Switch::Retention));
+        let has_markers = bounds.has(Switch::Transactions) && bounds.writes > 1;
         let subject = self
             .subject(&MODEL, NETWORK)
-            .leave_out_if(!bounds.has(Switch::Transactions), &["TransactionsEnd"])
+            .leave_out_if(!has_markers, &["TransactionsEnd"])
             .leave_out_if(!deletes, &["DeletedStaysDeleted"])
             .leave_out_if(!deletes && !expires, &["OnlyCommittedIsRemoved"])
             .leave_out_if(!bounds.can_purge(), &["PurgeAwaitsFollowers"]);

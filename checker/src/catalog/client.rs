@@ -44,10 +44,12 @@ bound_flags! {
 
 impl Flags for ClientFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        let subject = self.subject(&MODEL, NETWORK).leave_out_if(
-            self.transactions == 0,
-            &["AcknowledgedMarkerStays", "OnlyCommittedIsReturned", "PassedTransactionHasEnded"],
-        );
+        let of_transactions =
+            ["AcknowledgedMarkerStays", "OnlyCommittedIsReturned", "PassedTransactionHasEnded"];
+        let subject = self
+            .subject(&MODEL, NETWORK)
+            .leave_out_if(self.transactions == 0, &of_transactions)
+            .leave_out_if(self.elections == 0, &["ReadIsNeverTakenBack"]);
         changes.instance::<Clients>(self.bounds(), subject)
     }
 

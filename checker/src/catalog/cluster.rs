@@ -50,10 +50,14 @@ impl ClusterFlags {
 
 impl Flags for ClusterFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
+        let (is_single, keeps_leader) = (self.brokers == 1, self.epochs == Some(1));
         let subject = self
             .describe()
             .leave_out_if(self.length == 0, partition::PROPERTIES_OF_RECORDS)
-            .leave_out_if(self.brokers == 1, &["StopsWithoutLeading", "StoppedHasNoFollowers"]);
+            .leave_out_if(is_single, &["StopsWithoutLeading", "QuorumCoversCandidates"])
+            .leave_out_if(is_single && self.faults != Faults::Any, &["ReadersKeepTheirPlace"])
+            .leave_out_if(is_single || keeps_leader, &["StoppedHasNoFollowers"])
+            .leave_out_if(keeps_leader, &["NothingCommittedIsGivenUp"]);
         changes.instance::<Cluster>(self.bounds(), subject)
     }
 

@@ -25,9 +25,11 @@ bound_flags! {
 
 impl Flags for ConnectionFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
+        let of_order = ["ResponsesAreInOrder", "ReadSeesAcknowledged", "CloseFollowsResponses"];
         let subject = self
             .subject(&MODEL, "none")
-            .leave_out_if(self.requests == 1, &["ReadSeesAcknowledged", "CloseFollowsResponses"]);
+            .leave_out_if(self.requests == 1, &of_order)
+            .leave_out_if(self.requests <= self.pending, &["PendingAreBounded"]);
         changes.instance::<Connection>(self.bounds(), subject)
     }
 

@@ -150,11 +150,16 @@ impl MembersFlags {
 impl Flags for GroupFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
         let bounds = self.common.bounds(self.generations, self.crashes);
+        // In a consumer group, each member that joins or leaves starts an epoch.
+        let has_one_epoch = bounds.speaks == Protocol::Consumer && bounds.generations <= 1;
+        let misses_no_epoch = bounds.members == 1 && bounds.ids == 1 && bounds.late == 0;
         let subject = self
             .common
             .subject(bounds)
             .leave_out_if(bounds.speaks != Protocol::Consumer, &["NoZombieCommit", "NoFalseFence"])
-            .leave_out_if(bounds.members == 1, &["OneOwner", "GivenUpFirst"]);
+            .leave_out_if(has_one_epoch || misses_no_epoch, &["NoZombieCommit"])
+            .leave_out_if(has_one_epoch, &["PastChangesNothing"])
+            .leave_out_if(has_one_epoch || bounds.members == 1, &["OneOwner", "GivenUpFirst"]);
         changes.instance::<Members>(bounds, subject)
     }
 

@@ -47,12 +47,14 @@ impl Flags for KraftTlaFlags {
             format!("{servers} servers, {values} values, {elections} elections, {restarts} restarts{names}"),
             json!({ "servers": servers, "values": values, "elections": elections, "restarts": restarts, "symmetry": symmetry }),
         );
+        // A single server has no other log or leader to compare, and acknowledges no value.
+        let replicates = elections > 0 && servers > 1;
         let subject = subject
             .leave_out_if(
-                elections == 0 || values == 0,
+                !replicates || values == 0,
                 &["NoLogDivergence", "LeaderHasAllAckedValues"],
             )
-            .leave_out_if(elections == 0, &["NeverTwoLeadersInSameEpoch"])
+            .leave_out_if(!replicates, &["NeverTwoLeadersInSameEpoch"])
             .leave_out_if(!check_illegal_state, &["NoIllegalState"]);
         let bounds = Bounds { servers, values, elections, restarts };
         let model = KraftTla::new(bounds, symmetry, check_illegal_state);

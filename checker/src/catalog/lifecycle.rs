@@ -54,15 +54,25 @@ impl Flags for LifecycleFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
         let bounds = self.bounds();
         let has_fault = |switch| bounds.with.has(switch) && bounds.faults > 0;
-        let restarts = bounds.starts > 0 && bounds.stops.max(bounds.faults) > 0;
+        let ends = bounds.stops.max(bounds.faults) > 0;
+        let restarts = bounds.starts > 0 && ends;
         let starts = restarts || bounds.with.has(Switch::Offline);
-        let replaces = restarts || bounds.with.has(Switch::Unregister);
+        let unregisters = bounds.with.has(Switch::Unregister);
+        let probes = bounds.with.has(Switch::Probes);
+        let unfences = starts || unregisters || bounds.faults > 0;
+        let replaces = restarts || unregisters || has_fault(Switch::Offline);
+        // Only by a fault does a process find records lost, or a request outlive its registration.
+        let recovers = restarts && bounds.faults > 0;
         let subject = self
             .subject(&MODEL, "slots")
             .leave_out_if(!has_fault(Switch::SelfFencing), &["ExpiredServesNoClients"])
             .leave_out_if(!has_fault(Switch::Contradictions), &["ContradictedIsSilent"])
-            .leave_out_if(!starts, &["ServesAfterUnfencing"])
-            .leave_out_if(!replaces, &["FormerChangesNothing"])
+            .leave_out_if(!ends, &["CleanShutdownIsTrue", "CleanShutdownIsStored"])
+            .leave_out_if(!starts, &["ReplicasWaitForRecovery", "ServesAfterUnfencing"])
+            .leave_out_if(!unfences, &["UnfencedHasReplayed"])
+            .leave_out_if(!replaces && !probes, &["ServingKeepsItsPlace"])
+            .leave_out_if(!recovers, &["EligibleLacksNothing"])
+            .leave_out_if(!recovers && !unregisters && !probes, &["FormerChangesNothing"])
             .leave_out_if(
                 bounds.stops == 0,
                 &["HandsOverBeforeStop", "HandoverOffsetStays", "StoppedStaysFenced"],

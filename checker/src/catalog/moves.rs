@@ -32,7 +32,11 @@ bound_flags! {
 
 impl Flags for MoveFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        changes.instance::<Moves>(self.bounds(), self.subject(&MODEL, "none"))
+        let subject = self.subject(&MODEL, "none").leave_out_if(
+            self.moves == 0 && self.stops == 0,
+            &["LossIsNoticed", "MoveLosesNothing"],
+        );
+        changes.instance::<Moves>(self.bounds(), subject)
     }
 
     fn to_line(&self) -> String {

@@ -92,13 +92,18 @@ pub(super) fn faults(name: &str) -> Result<Faults, String> {
 
 impl PartitionFlags {
     fn describe(&self) -> Subject {
-        let Bounds { length, faults, with, epochs, .. } = self.bounds();
+        let Bounds { brokers, length, faults, with, epochs, .. } = self.bounds();
         let more = if with == Switches::NONE { String::new() } else { format!(", with {with}") };
         let subject = self.subject(&MODEL, "direct");
         let bounds = format!("{}, {}{more}", subject.bounds, describe_faults(faults, epochs));
+        // With other faults, `leader-without-epoch` gives up records within a single epoch.
+        let keeps_leader = epochs == Some(1) && faults == Faults::Unclean && with == Switches::NONE;
         Subject { bounds, ..subject }
             .leave_out_if(with.has(Switch::NoElr), &["FencedNotInIsr", "ElrOnlyBelowMinIsr"])
             .leave_out_if(length == 0, PROPERTIES_OF_RECORDS)
+            .leave_out_if(brokers == 1, &["QuorumCoversCandidates"])
+            .leave_out_if(brokers == 1 && faults != Faults::Any, &["ReadersKeepTheirPlace"])
+            .leave_out_if(keeps_leader, &["NothingCommittedIsGivenUp"])
     }
 }
 

@@ -65,7 +65,12 @@ impl Flags for ShareFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
         let (bounds, subject) = (self.bounds(), self.subject(&MODEL, NETWORK));
         let lacks = |switch| !bounds.with.has(switch);
+        // The first batch has two offsets, and each further one has one.
+        let fits_window = bounds.offsets <= bounds.window.max(2);
+        let delivers = lacks(Switch::Transaction) || bounds.offsets > 2;
         let subject = subject
+            .leave_out_if(fits_window, &["Window"])
+            .leave_out_if(!delivers, &["OneHolder", "DoneStaysDone", "Counts"])
             .leave_out_if(lacks(Switch::Sessions) && lacks(Switch::Waiting), &["Sessions"])
             .leave_out_if(lacks(Switch::Waiting), &["FetchIsCurrent"])
             .leave_out_if(lacks(Switch::Resignations) || bounds.faults == 0, &["Resigned"])

@@ -44,9 +44,15 @@ bound_flags! {
 impl Flags for ShareGroupFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
         let (bounds, subject) = (self.bounds(), self.subject(&MODEL, NETWORK));
+        // The creation of the topic is a change, too.
+        let creations = u8::from(self.with.contains(&Switch::Topics));
+        let allows = |needed: u8| self.changes >= needed + creations;
         // Without a fault, a write is fenced only after a join, a leave and a reset or deletion.
-        let needed = 3 + u8::from(self.with.contains(&Switch::Topics));
-        let subject = subject.leave_out_if(self.changes < needed && self.faults == 0, &["Fenced"]);
+        let fences = allows(if self.faults == 0 { 3 } else { 1 });
+        let subject = subject
+            .leave_out_if(!allows(1), &["InitializedFirst", "ProgressStays", "ResetIsComplete"])
+            .leave_out_if(!allows(2), &["DeletionIsComplete", "OnlyEmptyIsReset"])
+            .leave_out_if(!fences, &["Fenced"]);
         changes.instance::<ShareGroups>(bounds, subject)
     }
 

@@ -46,7 +46,10 @@ impl Flags for StreamsGroupFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
         let (bounds, subject) = (self.bounds(), self.subject(&MODEL, NETWORK));
         let has_one_id = self.members == 1 && !self.with.contains(&Switch::Static);
-        let subject = subject.leave_out_if(has_one_id, &["OneActive", "GivenUpFirst"]);
+        // Two members have tasks only after two joins and the creation of the source topic.
+        let needed = 2 + u8::from(self.with.contains(&Switch::Topics));
+        let subject = subject
+            .leave_out_if(has_one_id || self.changes < needed, &["OneActive", "GivenUpFirst"]);
         changes.instance::<StreamsGroups>(bounds, subject)
     }
 

@@ -55,10 +55,15 @@ bound_flags! {
 impl Flags for TieringFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
         let bounds = self.bounds();
+        // An election or a failure can leave a copy that is not needed.
+        let fails = bounds.has(Switch::Failures) && bounds.faults > 0;
+        let causes = [Switch::Retention, Switch::Deletions, Switch::Disabling];
+        let deletes = fails || bounds.elections > 0 || causes.into_iter().any(|it| bounds.has(it));
         let subject = self
             .subject(&MODEL, NETWORK)
             .leave_out_if(!bounds.has(Switch::Retention), &["RetentionKeepsBytes"])
-            .leave_out_if(!bounds.can_bootstrap(), &["BootstrapEqualsReplay"]);
+            .leave_out_if(!bounds.can_bootstrap(), &["BootstrapEqualsReplay"])
+            .leave_out_if(!deletes, &["ObjectsAreTracked"]);
         changes.instance::<Tiering>(bounds, subject)
     }
 

@@ -105,8 +105,12 @@ impl ProducersFlags {
 impl Flags for TransactionFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
         let (bounds, subject) = self.common.bounds(self.epochs, None);
-        let subject =
-            subject.leave_out_if(bounds.producers == 1 && bounds.late == 0, &["OneWriter"]);
+        let is_alone = bounds.producers == 1 && bounds.late == 0;
+        // With the older protocol, even a single producer sends requests with a replaced epoch.
+        let has_former = !is_alone || bounds.protocol == Protocol::Older;
+        let subject = subject
+            .leave_out_if(is_alone, &["OneWriter"])
+            .leave_out_if(!has_former, &["FormerChangesNothing"]);
         changes.instance::<Transactions>(bounds, subject)
     }
 

@@ -60,32 +60,67 @@ fn a_property_whose_events_are_off_is_left_out() {
         ("lifecycle", "ContradictedIsSilent", "", " --with contradictions"),
         ("lifecycle", "HandsOverBeforeStop", " --stops 0", ""),
         ("lifecycle", "ServesAfterUnfencing", " --starts 0", ""),
+        ("lifecycle", "ReplicasWaitForRecovery", " --starts 0", ""),
+        ("lifecycle", "ServingKeepsItsPlace", " --starts 0", " --starts 0 --with probes"),
+        ("lifecycle", "UnfencedHasReplayed", " --starts 0 --faults 0", " --starts 0"),
+        ("lifecycle", "EligibleLacksNothing", " --faults 0", ""),
+        ("lifecycle", "FormerChangesNothing", " --faults 0", " --starts 0 --with probes"),
+        ("lifecycle", "CleanShutdownIsStored", " --stops 0 --faults 0", " --stops 0"),
         ("broker", "StopIsSeen", " --nodes 1", ""),
         ("cluster", "StoppedHasNoFollowers", " --nodes 1", ""),
+        ("cluster", "StoppedHasNoFollowers", " --epochs 1", ""),
+        ("cluster", "NothingCommittedIsGivenUp", " --epochs 1", ""),
+        ("cluster", "QuorumCoversCandidates", " --nodes 1", ""),
+        ("cluster", "ReadersKeepTheirPlace", " --nodes 1", ""),
         ("partition", "ElrOnlyBelowMinIsr", " --with no-elr", ""),
         ("partition", "CommittedNeverChanges", " --length 0", ""),
+        ("partition", "NothingCommittedIsGivenUp", " --epochs 1", ""),
+        ("partition", "QuorumCoversCandidates", " --nodes 1", ""),
+        ("partition", "ReadersKeepTheirPlace", " --nodes 1", ""),
         ("group", "NoZombieCommit", "", " --protocol consumer"),
+        ("group --protocol consumer", "NoZombieCommit", " --members 1", ""),
+        ("group --protocol consumer", "PastChangesNothing", " --generations 1", ""),
+        ("group --protocol consumer", "OneOwner", " --generations 1", ""),
         ("transaction", "OneWriter", " --producers 1 --late 0", ""),
+        ("transaction --late 0", "FormerChangesNothing", " --producers 1", ""),
         ("client", "OnlyCommittedIsReturned", " --transactions 0", ""),
+        ("client", "ReadIsNeverTakenBack", " --elections 0", ""),
         ("cleanup", "DeletedStaysDeleted", "", " --with deletions"),
+        ("cleanup", "TransactionsEnd", " --writes 1", ""),
         ("repair", "ReadersAgree", "", " --with flips,compaction"),
         ("tiering", "RetentionKeepsBytes", " --with deletions", ""),
+        ("tiering --elections 0", "ObjectsAreTracked", " --with replacements", ""),
+        ("moves", "LossIsNoticed", " --moves 0 --stops 0", " --moves 0"),
         ("coordinator", "AcknowledgedSurvives", " --epochs 1", ""),
         ("sasl", "ServerIsProved", " --connections 1", ""),
         ("sender", "WrittenInOrder", " --records 1", ""),
         ("connection", "ReadSeesAcknowledged", " --requests 1", ""),
+        ("connection", "ResponsesAreInOrder", " --requests 1", ""),
+        ("connection", "PendingAreBounded", " --requests 2", ""),
         ("levels", "LevelIsSupported", "", " --nodes 2"),
         ("share", "GivenUpIsReported", "", " --with dead-letters"),
         ("share", "FetchIsCurrent", "", " --with waiting"),
+        ("share", "Window", " --offsets 2", ""),
+        ("share --with transaction", "OneHolder", " --offsets 2", ""),
         ("share-group", "Fenced", " --changes 1 --faults 0", ""),
+        ("share-group", "DeletionIsComplete", " --changes 1", " --changes 2"),
+        ("share-group --changes 1", "InitializedFirst", " --with topics", ""),
         ("streams-group", "OneActive", " --members 1", ""),
+        ("streams-group", "GivenUpFirst", " --changes 1", " --changes 2"),
         ("kraft-tla", "LeaderHasAllAckedValues", " --values 0", ""),
+        ("kraft-tla", "NeverTwoLeadersInSameEpoch", " --servers 1", ""),
     ] {
         for (flags, status) in [(off, "left out"), (on, "holds so far")] {
             let report = report(&format!("check {model}{flags} --max-depth 0"));
             assert_eq!(report["properties"][property], status, "{property}: {model}{flags}");
         }
     }
+}
+
+#[test]
+fn the_rules_of_the_proof_are_checked_with_messages_in_flight() {
+    let report = report("check quorum --in-flight 1 --max-depth 0");
+    assert_eq!(report["properties"]["StepsAreProved"], "holds so far");
 }
 
 #[test]
