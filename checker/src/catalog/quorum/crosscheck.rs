@@ -33,6 +33,7 @@ struct Row {
 }
 
 const EARLIER_PRE_VOTE: &str = "a pre-vote for an earlier campaign";
+const LATER_EPOCH: &str = "an outdated response with a later epoch";
 const EARLIER_FETCH: &str = "a fetch from before the addition of its voter";
 
 const fn row(bounds: (u8, u8, u8), crashes: Option<u8>) -> Row {
@@ -72,7 +73,7 @@ const ROWS: &[Row] = &[
     Row { gap: (12, EARLIER_PRE_VOTE), ..row((2, 3, 0), None) },
     row((3, 1, 0), None),
     row((3, 1, 1), Some(0)),
-    slow(row((3, 2, 0), Some(0))),
+    Row { gap: (38, LATER_EPOCH), ..slow(row((3, 2, 0), Some(0))) },
     Row { in_flight: 3, ..row((2, 1, 0), Some(0)) },
     Row { in_flight: 2, ..row((2, 1, 1), Some(1)) },
     with_snapshots(row((2, 1, 1), Some(1))),
