@@ -11,7 +11,7 @@
 //! a former leader, and a catalog may be behind. So each decision here is safe if it is made with
 //! an old catalog, and if it takes effect late:
 //!
-//! * Only stable records are uploaded, under a new id: [`Tiers::next_upload`].
+//! * Only stable records are uploaded, under a new id: [`Tiers::next_upload`], [`Attempts`].
 //! * A replica deletes a local segment only if finished copies of its own [`Lineage`] have the
 //!   offsets: [`Tiers::local_expiry`]. That never moves the log start offset.
 //! * Retention moves the log start offset first: [`Tiers::retention_start`]. A remote segment is
@@ -25,6 +25,7 @@
 //! A decision needs a catalog that is *loaded*: this process has once read its records up to the
 //! high watermark. It then has every record that the state of the local log is based on.
 
+mod attempts;
 mod bootstrap;
 mod catalog;
 mod deletion;
@@ -39,6 +40,7 @@ pub mod trace;
 #[cfg(all(test, not(feature = "model")))]
 mod tests;
 
+pub use attempts::{Attempts, Uploader};
 pub use bootstrap::LeaderStarts;
 pub use catalog::{Catalog, Piece};
 pub use deletion::{Absence, Removal};

@@ -270,3 +270,14 @@ fn a_leader_without_the_epoch_before_its_local_start_knows_no_earlier_one() {
     assert_eq!(known(lineage(&[(3, 9)], 10..20)), [true; 4]);
     assert_eq!(known(Lineage { start: Offset(10), ..lineage(&[(3, 10)], 10..20) }), [true; 4]);
 }
+
+#[test]
+fn an_upload_without_a_controller_ends_after_a_quarter_of_the_settle_time() {
+    let continues = |leads_in: Option<i32>, has_controller, age_ms| {
+        let uploader = Uploader { leads_in: leads_in.map(Epoch), has_controller, settle_ms: 400 };
+        Attempts::new(Epoch(3)).may_continue(uploader, age_ms)
+    };
+    assert!(continues(Some(3), true, 1000) && continues(Some(3), false, 99));
+    assert!(!continues(Some(3), false, 100));
+    assert!(!continues(Some(4), true, 0) && !continues(None, true, 0));
+}

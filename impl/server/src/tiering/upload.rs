@@ -13,7 +13,10 @@ use kraftig_host::sync::lock;
 use kraftig_host::task::spawn_blocking;
 use kraftig_log::meta_properties::random_uuid;
 use kraftig_log::{Export, Exported};
-use kraftig_spec::tiering::{Record, RemoteSegment, SegmentId, SegmentState, Upload};
+use kraftig_spec::tiering::{
+    Attempts, Record, RemoteSegment, SegmentId, SegmentState, Upload, Uploader,
+};
+use kraftig_spec::types::Epoch;
 use kraftig_tiering::{Description, Indexes, PART_BYTES, StoreError, Writer};
 use kraftig_wire::ErrorCode;
 use tokio::task::JoinHandle;
@@ -31,12 +34,10 @@ const MAX_FAILED_SYNCS: usize = 4;
 #[derive(Debug)]
 pub(super) struct Started {
     upload: Upload,
-    leader_epoch: i32,
+    attempts: Attempts,
     segment: RemoteSegment,
     at: Instant,
     at_ms: i64,
-    /// The checksums of the indexes that an earlier attempt has sent.
-    sent_indexes: Option<[u32; 5]>,
     /// Whether all objects exist.
     is_stored: bool,
 }
@@ -100,13 +101,13 @@ impl Tiering {
         Ok(())
     }
 
-    /// Whether a copy may continue. A broker without a controller may have been replaced without
-    /// its knowledge, also as the leader of the metadata topic. It continues only while the settle
-    /// time of a deletion would cover its writes.
     fn is_wanted(&self, key: Key, copy: &Started) -> bool {
-        self.leading(key).is_some_and(|leading| leading.leader_epoch == copy.leader_epoch)
-            && (copy.at.elapsed() < self.config.settle / 4
-                || self.broker.quorum.status().is_following)
+        let uploader = Uploader {
+            leads_in: self.leading(key).map(|leading| Epoch(leading.leader_epoch)),
+            has_controller: self.broker.quorum.status().is_following,
+            settle_ms: self.config.settle.as_millis() as u64,
+        };
+        copy.attempts.may_continue(uploader, copy.at.elapsed().as_millis() as u64)
     }
 
     /// Writes the objects of a copy.
@@ -161,7 +162,7 @@ impl Tiering {
         };
         let indexes = Indexes { offsets, times, producers, epochs, aborted };
         self.confirm(partition.key(), copy).await?;
-        if !copy.may_send(&indexes) {
+        if !copy.attempts.may_send(checksums(&indexes)) {
             return Err(Stop::Obsolete);
         }
         Ok(indexes)
@@ -210,24 +211,17 @@ impl Started {
         Ok(Self {
             segment: upload.started(SegmentId(id), leading.metadata_end),
             upload,
-            leader_epoch: leading.leader_epoch,
+            attempts: Attempts::new(Epoch(leading.leader_epoch)),
             at: Instant::now(),
             at_ms: now_ms(),
-            sent_indexes: None,
             is_stored: false,
         })
     }
+}
 
-    /// Whether no other indexes were sent under this id. A failed write may complete late, and the
-    /// manifest of one attempt would then describe the indexes of another. These differ, for
-    /// example, when the log start offset has removed a leader epoch.
-    fn may_send(&mut self, indexes: &Indexes) -> bool {
-        let Indexes { offsets, times, producers, epochs, aborted } = indexes;
-        let aborted = aborted.clone().unwrap_or_default();
-        let checksums = [offsets, times, producers, epochs, &aborted];
-        let checksums = checksums.map(|index| crc_fast::crc32_iscsi(index));
-        *self.sent_indexes.get_or_insert(checksums) == checksums
-    }
+fn checksums(Indexes { offsets, times, producers, epochs, aborted }: &Indexes) -> [u32; 5] {
+    let aborted = aborted.clone().unwrap_or_default();
+    [offsets, times, producers, epochs, &aborted].map(|index| crc_fast::crc32_iscsi(index))
 }
 
 /// Starts to read on another thread. The result is `None` after an error, which the partition has
@@ -270,7 +264,8 @@ mod tests {
         let mut may_send = |epochs: &'static str| {
             let [offsets, times, producers] = [(); 3].map(|()| Bytes::new());
             let epochs = Bytes::from(epochs);
-            copy.may_send(&Indexes { offsets, times, producers, epochs, aborted: None })
+            let indexes = Indexes { offsets, times, producers, epochs, aborted: None };
+            copy.attempts.may_send(checksums(&indexes))
         };
         assert_eq!([may_send("0 0"), may_send("0 5"), may_send("0 0")], [true, false, true]);
     }
