@@ -5,6 +5,7 @@ use std::ops::Range;
 use kraftig_mutable::mutable;
 use serde::{Deserialize, Serialize};
 
+use super::LostEnd;
 use crate::types::Offset;
 
 /// The ranges of offsets whose batches are missing or wrong. They ascend, and neither overlap nor
@@ -26,6 +27,11 @@ impl Holes {
     /// Whether there is no hole.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    /// Whether both have a common offset.
+    pub fn overlaps(&self, other: &Self) -> bool {
+        self.0.iter().any(|own| other.0.iter().any(|it| it.start < own.end && own.start < it.end))
     }
 
     /// Adds a range. Returns whether it has an offset that was in no hole.
@@ -72,10 +78,16 @@ impl Holes {
     }
 
     /// Returns where a truncation to `end` has to cut. A log cannot end in a hole, because only its
-    /// last batch shows its end. If that removes committed offsets, the log has a
-    /// [`LostEnd`](super::LostEnd).
+    /// last batch shows its end.
     pub fn truncation_end(&self, end: Offset) -> Offset {
         let around = self.0.iter().find(|hole| hole.start < end && end <= hole.end);
         around.map_or(end, |hole| hole.start)
+    }
+
+    /// Returns what a truncation to `end` loses, if it has to cut committed offsets below `end`.
+    /// That is stored before the truncation.
+    pub fn loss_by_truncation(&self, end: Offset, high_watermark: Offset) -> Option<LostEnd> {
+        let lost = LostEnd { committed: high_watermark.min(end) };
+        lost.is_short(self.truncation_end(end)).then_some(lost)
     }
 }

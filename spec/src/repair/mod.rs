@@ -14,7 +14,8 @@
 //!
 //! A hole is filled with the batches of another replica, the *donor*, if they are the same history
 //! ([`Offered::fits`], [`Evidence::required_trust`]) and no compaction stands in the way
-//! ([`Splice::verdict`]). A hole without a donor stays until an operator gives it up.
+//! ([`Splice::verdict`]). A [`round`] selects the donors, and decides when the whole log is copied
+//! again instead. A hole without a donor stays until an operator gives it up.
 //!
 //! The rules that need the state of a replica are methods of
 //! [`Replica`](crate::partition::Replica), and run in its [`step`](crate::partition::step).
@@ -26,6 +27,7 @@ mod holes;
 pub mod mutant;
 mod notice;
 mod replica;
+pub mod round;
 mod scan;
 mod splice;
 pub mod trace;

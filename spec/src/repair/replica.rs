@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use crate::partition::{Effect, Fetched, Log, Replica, Role};
-use crate::types::Offset;
+use crate::types::{Epoch, Offset};
 
 impl Replica {
     /// Whether the replica does not lead if it is elected.
@@ -25,9 +25,21 @@ impl Replica {
         }
     }
 
+    /// Whether another replica is elected, which can advance the high watermark of a donor.
+    pub fn has_other_leader(&self) -> bool {
+        self.known.leader.is_some_and(|leader| leader != self.id)
+    }
+
+    /// Whether the replica follows the leader of this epoch, outside the ISR.
+    pub fn may_copy_again(&self, leader_epoch: Epoch) -> bool {
+        self.role == Role::Follower
+            && self.known.leader_epoch == leader_epoch
+            && !self.known.isr.contains(&self.id)
+    }
+
     /// Deletes the log of a follower outside the ISR, to copy the leader's from its start.
     pub(crate) fn copy_again(&mut self, leaders_start: Offset, effects: &mut Vec<Effect>) {
-        if self.role == Role::Follower && !self.known.isr.contains(&self.id) {
+        if self.may_copy_again(self.known.leader_epoch) {
             self.purges.has_restarted = true;
             self.purges.copies = None;
             self.restart(leaders_start, effects);

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use super::round::{Effect, Event, Round};
 use super::*;
 use crate::partition::{EpochEnd, Fetched, Known};
 use crate::types::{Epoch, NodeId, Offset};
@@ -274,4 +275,89 @@ fn only_a_copy_keeps_a_replica_out_while_writes_need_it() {
     assert_eq!([false, true, true].map(|it| resigns(&mut containment, it)), [true; 3]);
     containment.notice_no_donor();
     assert_eq!([true, false].map(|it| resigns(&mut containment, it)), [false; 2]);
+}
+
+#[test]
+fn a_truncation_into_a_hole_loses_only_committed_offsets() {
+    let lost = |end, high_watermark| {
+        let lost = holes(&[(2, 5)]).loss_by_truncation(Offset(end), Offset(high_watermark));
+        lost.map(|lost| lost.committed.0)
+    };
+    assert_eq!([lost(4, 9), lost(5, 3)], [Some(4), Some(3)]);
+    assert_eq!([lost(4, 2), lost(2, 9), lost(6, 9)], [None; 3]);
+}
+
+/// Returns the effects of a round of replica 1, whose hole is 2 to 4. Replica 4 leads in epoch 7,
+/// and replica 5 is fenced.
+fn round_with(isr: &[i32], can_resign: bool, events: Vec<Event>) -> Vec<Effect> {
+    let ids = |ids: &[i32]| ids.iter().copied().map(NodeId).collect::<Vec<_>>();
+    let known = Known {
+        leader: Some(NodeId(4)),
+        leader_epoch: Epoch(7),
+        partition_epoch: 0,
+        replicas: ids(&[1, 2, 3, 4, 5]),
+        isr: ids(isr),
+        min_isr: 2,
+    };
+    let (holes, unfenced) = (&holes(&[(2, 5)]), &ids(&[1, 2, 3, 4]));
+    let situation = round::Situation { id: NodeId(1), holes, known: &known, unfenced, can_resign };
+    let mut round = Round::default();
+    events.into_iter().map(|event| round::step(&mut round, &situation, event)).collect()
+}
+
+/// The events until the third donor has ended. The first one has these unmixable offsets.
+fn filled(unmixable: (i64, i64)) -> Vec<Event> {
+    let all = [holes(&[unmixable]), Holes::NONE, Holes::NONE];
+    [Event::Begin].into_iter().chain(all.map(|unmixable| Event::Filled { unmixable })).collect()
+}
+
+#[test]
+fn the_donors_are_the_leader_the_isr_and_then_the_others() {
+    for (isr, donors) in [(&[3, 4][..], [4, 3, 2]), (&[2, 3, 4], [4, 2, 3])] {
+        // The unmixable offsets are in no hole any more.
+        for unmixable in [(0, 2), (5, 6)] {
+            let effects = round_with(isr, true, filled(unmixable));
+            assert_eq!(effects[..3], donors.map(|id| Effect::Fill(NodeId(id))));
+            assert_eq!(effects[3], Effect::NoDonor);
+        }
+    }
+}
+
+#[test]
+fn a_replica_that_joins_the_isr_during_a_round_is_a_source() {
+    let ids = [1, 2, 3].map(NodeId);
+    let mut round = Round::default();
+    let mut step = |isr: &[NodeId], event| {
+        let (replicas, isr, leader_epoch) = (ids.to_vec(), isr.to_vec(), Epoch(7));
+        let leader = Some(ids[2]);
+        let known = &Known { leader, leader_epoch, partition_epoch: 0, replicas, isr, min_isr: 1 };
+        let (holes, unfenced) = (&holes(&[(2, 5)]), &ids[..]);
+        let situation = round::Situation { id: ids[0], holes, known, unfenced, can_resign: true };
+        round::step(&mut round, &situation, event)
+    };
+    let effects: Vec<_> =
+        filled((2, 5)).into_iter().take(3).map(|it| step(&ids[2..], it)).collect();
+    assert_eq!(effects[2], Effect::Verify(ids[2]));
+    assert_eq!(step(&ids[1..], Event::SourceFailed), Effect::Verify(ids[1]));
+}
+
+#[test]
+fn only_a_replica_outside_the_isr_copies_and_only_the_log_that_it_has_read() {
+    let after_donors = |isr: &[i32], can_resign, events: &[Event]| {
+        round_with(isr, can_resign, [filled((4, 6)), events.to_vec()].concat()).split_off(3)
+    };
+    let [leader, follower] = [4, 3].map(|id| Effect::Verify(NodeId(id)));
+    let (intact, failed) = (|| Event::SourceIsIntact { start: Offset(1) }, || Event::SourceFailed);
+    let copy = Effect::CopyAgain { leader_epoch: Epoch(7), start: Offset(1) };
+    let (outside, inside) = (&[3, 4][..], &[1, 3, 4][..]);
+    for (isr, can_resign, events, expected) in [
+        (outside, false, vec![intact(), Event::CopyFailed], vec![leader, copy, Effect::Retry]),
+        (outside, true, vec![failed(), intact()], vec![leader, follower, Effect::NeedsCopy]),
+        (outside, true, vec![failed(), failed()], vec![leader, follower, Effect::NoDonor]),
+        (inside, true, vec![intact()], vec![leader, Effect::NeedsCopy]),
+        (inside, true, vec![Event::CopyFailed], vec![leader, Effect::NeedsCopy]),
+        (inside, false, vec![], vec![Effect::NoDonor]),
+    ] {
+        assert_eq!(after_donors(isr, can_resign, &events), expected, "{isr:?}: {events:?}");
+    }
 }

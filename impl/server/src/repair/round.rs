@@ -1,12 +1,13 @@
-//! One attempt to repair a replica: each donor in turn fills what it can.
+//! Executes the effects of a [`round`], which is one attempt to repair a replica.
 
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use kraftig_log::{end_of_batches, valid_prefix};
-use kraftig_spec::repair::Remedy;
-use kraftig_spec::types::NodeId;
+use kraftig_spec::repair::round::{self, Effect, Event};
+use kraftig_spec::repair::{Holes, Remedy};
+use kraftig_spec::types::{Epoch, NodeId, Offset};
 use kraftig_wire::ErrorCode;
 
 use super::donation::purged_end;
@@ -30,57 +31,50 @@ pub(super) enum Obstacle {
 pub(super) struct Round<'a> {
     broker: &'a Broker,
     partition: &'a Arc<Partition>,
-    /// The offsets that a donor has, but whose batches must not be mixed with this log.
-    unmixable: Vec<Range<i64>>,
+    /// The offsets that the current donor has, but whose batches must not be mixed with this log.
+    unmixable: Holes,
 }
 
 impl<'a> Round<'a> {
     pub(super) fn new(broker: &'a Broker, partition: &'a Arc<Partition>) -> Self {
-        Self { broker, partition, unmixable: Vec::new() }
+        Self { broker, partition, unmixable: Holes::NONE }
     }
 
     pub(super) async fn run(mut self, donors: &mut Donors) -> Obstacle {
-        for id in self.donor_ids() {
-            let donor = donors.get(id);
-            for hole in holes_of(self.partition) {
-                if self.fill(donor, hole).await.is_err() {
-                    return Obstacle::OwnLog;
+        let (mut round, mut event) = (round::Round::default(), Event::Begin);
+        loop {
+            let effect = self.partition.step_round(&mut round, &self.broker.metadata.load(), event);
+            event = match effect {
+                Effect::Fill(id) => match self.fill(donors.get(id)).await {
+                    Ok(unmixable) => Event::Filled { unmixable },
+                    Err(_) => return Obstacle::OwnLog,
+                },
+                Effect::Verify(id) => self.verify(donors.get(id)).await,
+                Effect::CopyAgain { leader_epoch, start } => {
+                    match self.copy_again(leader_epoch, start).await {
+                        Ok(()) => return Obstacle::OwnLog,
+                        Err(_) => Event::CopyFailed,
+                    }
                 }
+                Effect::NeedsCopy => {
+                    self.partition.notice_needs_copy();
+                    return Obstacle::Roles;
+                }
+                Effect::NoDonor => return Obstacle::NoDonor,
+                Effect::Retry => return Obstacle::OwnLog,
+            };
+        }
+    }
+
+    /// Fills the parts of the holes that the donor has. Returns those that must not be mixed.
+    async fn fill(&mut self, donor: &mut Donor) -> Result<Holes, ErrorCode> {
+        for hole in holes_of(self.partition) {
+            let mut from = hole.start;
+            while from < hole.end && donor.is_reachable() {
+                from = self.fill_in_segment(donor, from..hole.end).await?;
             }
         }
-        let holes = holes_of(self.partition);
-        let remains = |part: &Range<i64>| {
-            holes.iter().any(|hole| hole.start < part.end && part.start < hole.end)
-        };
-        if self.unmixable.iter().any(remains) {
-            self.copy_again(donors).await
-        } else {
-            Obstacle::NoDonor
-        }
-    }
-
-    /// Returns the other replicas on unfenced brokers: the leader, the ISR, and then the others.
-    fn donor_ids(&self) -> Vec<NodeId> {
-        let image = self.broker.metadata.load();
-        let topic = image.topics.get(&self.partition.topic_id);
-        let Some(known) = topic.and_then(|topic| topic.partitions.get(&self.partition.index))
-        else {
-            return Vec::new();
-        };
-        let is_online = |id: &NodeId| image.brokers.get(id).is_some_and(|broker| !broker.fenced);
-        let others = known.replicas.iter().copied().filter(|id| *id != self.broker.id());
-        let mut ids: Vec<_> = others.filter(is_online).collect();
-        ids.sort_by_key(|id| (known.leader != Some(*id), !known.isr.contains(id)));
-        ids
-    }
-
-    /// Fills the parts of a hole that the donor has.
-    async fn fill(&mut self, donor: &mut Donor, hole: Range<i64>) -> Result<(), ErrorCode> {
-        let mut from = hole.start;
-        while from < hole.end && donor.is_reachable() {
-            from = self.fill_in_segment(donor, from..hole.end).await?;
-        }
-        Ok(())
+        Ok(std::mem::take(&mut self.unmixable))
     }
 
     /// Fills the beginning of `hole`. Returns a later offset at which to continue with this donor.
@@ -125,13 +119,13 @@ impl<'a> Round<'a> {
                 Err(_) => return Ok(hole_end),
             }
         }
-        let leader = partition.leadership().leader;
-        patch.set_other_leader(leader.is_some_and(|id| id != self.broker.id()));
         let id = donor.id();
         let rate = self.broker.config.repair.repair_bytes_per_second;
         match blocking(partition, move |it| it.splice(patch, id, donors_purged_end, rate)).await? {
             Ok(filled) => self.count_repair(&filled, id, bytes),
-            Err(Remedy::CopyAgain) => self.unmixable.push(wanted.start..reached),
+            Err(Remedy::CopyAgain) => {
+                self.unmixable.insert(Offset(wanted.start)..Offset(reached));
+            }
             Err(_) => {}
         }
         Ok(reached)
@@ -146,41 +140,24 @@ impl<'a> Round<'a> {
         tracing::info!("Repaired offsets {offsets} of {topic}-{index} from broker {donor}");
     }
 
-    /// Replaces the log by an empty one, if the leader's has no damage in its committed records.
-    /// Replication then copies it. A member of the ISR resigns first, and a damaged leader does.
-    async fn copy_again(&self, donors: &mut Donors) -> Obstacle {
-        let partition = self.partition;
-        let is_in_sync = |id: NodeId| partition.in_sync().contains(&id);
-        if is_in_sync(self.broker.id()) && !self.broker.metadata.load().has_directory_assignment() {
-            return Obstacle::NoDonor;
+    /// Replaces the log by an empty one. Replication then copies that of the leader.
+    async fn copy_again(&self, leader_epoch: Epoch, start: Offset) -> Result<(), ErrorCode> {
+        let Self { broker, partition, .. } = *self;
+        blocking(partition, move |it| it.copy_again(leader_epoch, start.0)).await?;
+        broker.replicas.persist_starts(std::slice::from_ref(partition)).await;
+        broker.replicas.damage_counters().repairs.fetch_add(1, Ordering::Relaxed);
+        Ok(())
+    }
+
+    async fn verify(&self, source: &mut Donor) -> Event {
+        match self.read_all(source).await {
+            Ok(start) => Event::SourceIsIntact { start: Offset(start) },
+            Err(error) => {
+                let (topic, index, id) = (&self.partition.topic, self.partition.index, source.id());
+                warn_occasionally!("Cannot copy {topic}-{index} from broker {id}: {error}");
+                Event::SourceFailed
+            }
         }
-        let leadership = partition.leadership();
-        for id in self.donor_ids() {
-            if !is_in_sync(id) {
-                continue;
-            }
-            let start = match self.read_all(donors.get(id)).await {
-                Ok(start) => start,
-                Err(error) => {
-                    let (topic, index) = (&partition.topic, partition.index);
-                    warn_occasionally!("Cannot copy {topic}-{index} from broker {id}: {error}");
-                    continue;
-                }
-            };
-            if leadership.leader != Some(id) || is_in_sync(self.broker.id()) {
-                partition.notice_needs_copy();
-                return Obstacle::Roles;
-            }
-            if blocking(partition, move |it| it.copy_again(leadership, start)).await.is_ok() {
-                self.broker.replicas.persist_starts(std::slice::from_ref(partition)).await;
-                self.broker.replicas.damage_counters().repairs.fetch_add(1, Ordering::Relaxed);
-            } else if is_in_sync(self.broker.id()) {
-                partition.notice_needs_copy();
-                return Obstacle::Roles;
-            }
-            return Obstacle::OwnLog;
-        }
-        Obstacle::NoDonor
     }
 
     /// Reads the records on the disk of `source` that either replica knows to be committed, with

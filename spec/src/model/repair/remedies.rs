@@ -6,9 +6,10 @@ use super::log::{Batch, Content, Log, segment, wide};
 use super::state::Node;
 use crate::cleanup::Purged;
 use crate::model::kit::set::{Set, node, number};
-use crate::partition::{Event, Role};
-use crate::repair::{Containment, LostEnd, Offered, Remedy, Situation, Splice};
-use crate::types::Epoch;
+use crate::partition::Event;
+use crate::repair::round::{self, Effect, Round};
+use crate::repair::{Containment, Holes, LostEnd, Offered, Remedy, Situation, Splice};
+use crate::types::{Epoch, Offset};
 
 impl Step<'_> {
     /// Reads or verifies a part of a log, and notices the new holes.
@@ -67,31 +68,54 @@ impl Step<'_> {
         }
     }
 
-    /// Fills the first offset for which there is a donor.
+    /// Makes a round, which ends early when it has filled an offset.
     pub(super) fn repair(&mut self, id: u8) {
-        let donors = self.after.metadata.active.without(Set::of(id));
-        let mut needs_copy = false;
+        let (mut round, mut next) = (Round::default(), Some(round::Event::Begin));
+        while let Some(event) = next {
+            let Node { log, process: Some(process), .. } = self.after.node(id) else { return };
+            let situation = round::Situation {
+                id: node(id),
+                holes: &log.holes,
+                known: self.core(id).known(),
+                unfenced: &process.known.active.ids(),
+                can_resign: true,
+            };
+            next = match round::step(&mut round, &situation, event) {
+                Effect::Fill(donor) => self.fill(id, number(donor)),
+                Effect::Verify(source) => Some(self.verify(id, number(source))),
+                Effect::CopyAgain { leader_epoch, start } => {
+                    self.copy_again(id, leader_epoch, start)
+                }
+                Effect::NeedsCopy => return self.notice(id, Containment::notice_needs_copy),
+                Effect::NoDonor => return self.notice(id, Containment::notice_no_donor),
+                Effect::Retry => return,
+            };
+        }
+    }
+
+    /// Returns `None` if the donor has filled an offset.
+    fn fill(&mut self, id: u8, donor: u8) -> Option<round::Event> {
+        let mut unmixable = Holes::NONE;
         for offset in self.after.node(id).log.offsets_in_holes() {
-            for donor in donors.iter() {
-                let Some(batch) = self.donate(donor, offset) else { continue };
-                match self.remedy(id, donor, offset, batch) {
-                    Remedy::Splice => {
-                        self.after.node_mut(id).log.patch(offset, batch.content);
-                        return;
-                    }
-                    Remedy::OtherDonor => {}
-                    Remedy::CopyAgain => needs_copy = true,
+            let Some(batch) = self.donate(donor, offset) else { continue };
+            match self.remedy(id, donor, offset, batch) {
+                Remedy::Splice => {
+                    self.after.node_mut(id).log.patch(offset, batch.content);
+                    return None;
+                }
+                Remedy::OtherDonor => {}
+                Remedy::CopyAgain => {
+                    unmixable.insert(segment(offset));
                 }
             }
         }
-        if !needs_copy || self.copy_again(id).is_none() {
-            self.notice(id, Containment::notice_no_donor);
-        }
+        Some(round::Event::Filled { unmixable })
     }
 
     /// Returns the batch that another replica receives from a donor.
     fn donate(&mut self, donor: u8, offset: u8) -> Option<Batch> {
-        if offset >= self.after.node(donor).log.end() {
+        let own = self.after.node(donor);
+        if own.process.is_none() || offset >= own.log.end() {
             return None;
         }
         self.inspect(donor, |log| log.read(offset))?.received()
@@ -119,33 +143,28 @@ impl Step<'_> {
         splice.verdict()
     }
 
-    /// Returns whether all committed records of `source` can be read for a copy on `id`.
-    fn can_copy(&mut self, id: u8, source: u8) -> bool {
+    /// Reads all committed records of `source` for a copy on `id`.
+    fn verify(&mut self, id: u8, source: u8) -> round::Event {
         let (own, other) = (self.after.node(id), self.after.node(source));
-        let mut offsets = other.log.start..own.high_watermark.max(other.high_watermark);
-        offsets.all(|offset| self.donate(source, offset).is_some())
+        let (start, runs) = (other.log.start, other.process.is_some());
+        let mut offsets = start..own.high_watermark.max(other.high_watermark);
+        if runs && offsets.all(|offset| self.donate(source, offset).is_some()) {
+            round::Event::SourceIsIntact { start: wide(start) }
+        } else {
+            round::Event::SourceFailed
+        }
     }
 
-    /// Deletes the log of a follower outside the ISR, if all of the leader's can be read. Otherwise
-    /// waits for that, if a member of the ISR has such a log.
-    fn copy_again(&mut self, id: u8) -> Option<()> {
-        let core = self.core(id);
-        let (leader, committed) = (number(core.known.leader?), self.after.node(id).high_watermark);
-        let is_outside = core.role == Role::Follower && !core.known.isr.contains(&core.id);
-        let isr: Set = core.known.isr.iter().copied().collect();
-        let others = isr.and(self.after.metadata.active).without(Set::of(id));
-        let mut sources: Vec<u8> = others.iter().collect();
-        sources.sort_by_key(|source| *source != leader);
-        let source = sources.into_iter().find(|source| self.can_copy(id, *source))?;
-        if !is_outside || source != leader {
-            self.notice(id, Containment::notice_needs_copy);
-            return Some(());
+    /// Returns `None` if the log is deleted.
+    fn copy_again(&mut self, id: u8, leader_epoch: Epoch, start: Offset) -> Option<round::Event> {
+        if !self.core(id).may_copy_again(leader_epoch) {
+            return Some(round::Event::CopyFailed);
         }
-        let start = self.after.node(leader).log.start;
-        self.after.node_mut(id).log.store_lost_end(LostEnd { committed: wide(committed) });
+        let own = self.after.node_mut(id);
+        own.log.store_lost_end(LostEnd { committed: wide(own.high_watermark) });
         self.notice(id, Containment::notice_lost_end);
-        self.run(id, Event::CopyAgain(wide(start)), None);
-        Some(())
+        self.run(id, Event::CopyAgain(start), None);
+        None
     }
 
     pub(super) fn give_up(&mut self, id: u8) {

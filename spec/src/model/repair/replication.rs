@@ -12,7 +12,7 @@ use crate::partition::{
     Answer, Effect, Event, Fetch, FetchAnswer, FetchError, Fetched, Leader, Replica, Request, Role,
     requests, step,
 };
-use crate::repair::{LostEnd, Repeats};
+use crate::repair::Repeats;
 
 /// The number of times that a follower fetches a rejected batch within a step.
 const RETRIES: u8 = 8;
@@ -54,12 +54,11 @@ impl Step<'_> {
             match effect {
                 Effect::Append => log.batches.push(batch.expect("the response has a batch")),
                 Effect::Truncate(end) => {
-                    log.truncate(narrow(end));
-                    let committed = end.min(wide(*high_watermark));
-                    if wide(log.end()) < committed {
-                        log.store_lost_end(LostEnd { committed });
+                    if let Some(lost) = log.holes.loss_by_truncation(end, wide(*high_watermark)) {
+                        log.store_lost_end(lost);
                         process.containment.notice_lost_end();
                     }
+                    log.truncate(narrow(end));
                 }
                 Effect::Restart(start) => log.restart(narrow(start)),
                 Effect::DeleteBefore(start) => log.delete_before(narrow(start)),

@@ -6,7 +6,7 @@ use kraftig_spec::partition::{
     Effect, Event, FetchAnswer, Fetched, Log as _, LogReport, Replica, Request, Role,
     must_flush_to_report, requests, step,
 };
-use kraftig_spec::repair::{LostEnd, committed_cut};
+use kraftig_spec::repair::committed_cut;
 use kraftig_spec::types::{NodeId, Offset};
 use kraftig_wire::ErrorCode;
 
@@ -289,14 +289,10 @@ impl Partition {
     }
 }
 
-/// Stores a lost end if a truncation to `end` has to remove committed offsets below it: a log
-/// cannot end in a hole.
 fn store_loss_in_hole(log: &mut Log, end: Offset, committed: Offset) -> Result<(), LogError> {
-    let lost = LostEnd { committed: committed.min(end) };
-    if lost.is_short(log.holes().truncation_end(end)) {
-        let earlier = log.condition().lost_end;
-        log.set_lost_end(Some(lost.and(earlier)))?;
-    }
+    let Some(lost) = log.holes().loss_by_truncation(end, committed) else { return Ok(()) };
+    let earlier = log.condition().lost_end;
+    log.set_lost_end(Some(lost.and(earlier)))?;
     Ok(())
 }
 

@@ -6,12 +6,14 @@ use bytes::Bytes;
 use kraftig_log::{CutCopy, LogError, Patch, Patched, valid_prefix};
 use kraftig_mutable::mutable;
 use kraftig_spec::cleanup::Purged;
-use kraftig_spec::partition::{Effect, Event, Role};
-use kraftig_spec::repair::{LostEnd, Remedy};
-use kraftig_spec::types::{NodeId, Offset};
+use kraftig_spec::controller::Image;
+use kraftig_spec::partition::{Effect, Event};
+use kraftig_spec::repair::round::{self, Round, Situation};
+use kraftig_spec::repair::{Holes, LostEnd, Remedy};
+use kraftig_spec::types::{Epoch, NodeId, Offset};
 use kraftig_wire::ErrorCode;
 
-use super::{LazyLog, Leadership, Partition, State};
+use super::{LazyLog, Partition, State};
 use crate::storage::brake::Brake;
 use crate::storage::now_ms;
 use crate::warnings::warn_occasionally;
@@ -74,6 +76,26 @@ impl Partition {
         Err(ErrorCode::KAFKA_STORAGE_ERROR)
     }
 
+    /// Runs a step of a round of repairs. The roles are the replica's: `image` may be older.
+    pub(crate) fn step_round(
+        &self,
+        round: &mut Round,
+        image: &Image,
+        event: round::Event,
+    ) -> round::Effect {
+        let known = self.lock().replica.known().clone();
+        let mut unfenced = known.replicas.clone();
+        unfenced.retain(|id| image.brokers.get(id).is_some_and(|broker| !broker.fenced));
+        let situation = Situation {
+            id: self.cluster.node_id,
+            holes: &self.with_log(|log, _| log.holes().clone()).unwrap_or(Holes::NONE),
+            known: &known,
+            unfenced: &unfenced,
+            can_resign: image.has_directory_assignment(),
+        };
+        round::step(round, &situation, event)
+    }
+
     /// Begins to fill the part of `hole` in its first segment. `None` if that is no hole any more.
     pub(crate) fn begin_patch(&self, hole: Range<i64>) -> Result<Option<Patch>, ErrorCode> {
         self.log(&mut self.lock().log)?.patch(hole).map_err(|error| self.failed(error))
@@ -91,11 +113,12 @@ impl Partition {
     /// returns another remedy than [`Remedy::Splice`].
     pub(crate) fn splice(
         &self,
-        patch: Patch,
+        mut patch: Patch,
         donor: NodeId,
         donors_purged_end: Option<i64>,
         bytes_per_second: u64,
     ) -> Result<Result<Range<i64>, Remedy>, ErrorCode> {
+        patch.set_other_leader(self.lock().replica.has_other_leader());
         let rate = u32::try_from(bytes_per_second).unwrap_or(u32::MAX).max(MIN_DISK_RATE);
         let brake = Brake::new(rate.into());
         let mut pace = |bytes: usize| {
@@ -171,19 +194,19 @@ impl Partition {
     }
 
     /// Sets all records aside, and starts an empty log at the leader's log start offset. Fails
-    /// unless the replica follows under this `leadership`, outside the ISR.
-    pub(crate) fn copy_again(&self, leadership: Leadership, start: i64) -> Result<(), ErrorCode> {
+    /// unless the replica follows in this leader epoch, outside the ISR.
+    pub(crate) fn copy_again(&self, epoch: Epoch, start: i64) -> Result<(), ErrorCode> {
         let lower = || {
             let is_lowered = self.directory.lower_checkpoints(self, start)
                 && self.directory.lower_high_watermark(self, start);
             if is_lowered { Ok(()) } else { Err(ErrorCode::KAFKA_STORAGE_ERROR) }
         };
-        self.lock().check_may_copy(leadership)?;
+        self.lock().check_may_copy(epoch)?;
         let now = now_ms();
         let copy = self.copy_cut(0, now)?;
-        self.lock().check_may_copy(leadership)?;
+        self.lock().check_may_copy(epoch)?;
         lower()?;
-        let restarted = self.restart_to_copy(leadership, start, copy, now);
+        let restarted = self.restart_to_copy(epoch, start, copy, now);
         if self.with_log(|log, _| log.condition().lost_end.is_some()) == Some(true) {
             self.notice_lost_end();
         }
@@ -196,14 +219,14 @@ impl Partition {
 
     fn restart_to_copy(
         &self,
-        leadership: Leadership,
+        epoch: Epoch,
         start: i64,
         copy: CutCopy,
         now: i64,
     ) -> Result<(), ErrorCode> {
         let mut guard = self.lock();
         let state = &mut *guard;
-        state.check_may_copy(leadership)?;
+        state.check_may_copy(epoch)?;
         state.trace_existing_log();
         let committed = state.replica.high_watermark();
         let log = self.log(&mut state.log)?;
@@ -242,12 +265,8 @@ impl Partition {
 }
 
 impl State {
-    fn check_may_copy(&self, leadership: Leadership) -> Result<(), ErrorCode> {
-        let known = self.replica.known();
-        let may_copy = *self.replica.role() == Role::Follower
-            && (known.leader, self.epoch()) == (leadership.leader, leadership.epoch)
-            && !known.isr.contains(&self.replica.id());
-        if may_copy { Ok(()) } else { Err(ErrorCode::OPERATION_NOT_ATTEMPTED) }
+    fn check_may_copy(&self, epoch: Epoch) -> Result<(), ErrorCode> {
+        self.replica.may_copy_again(epoch).then_some(()).ok_or(ErrorCode::OPERATION_NOT_ATTEMPTED)
     }
 
     /// Traces the damage of the log after a change.
