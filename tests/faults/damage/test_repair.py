@@ -3,6 +3,7 @@
 import os
 import re
 import shutil
+from contextlib import suppress
 
 import pytest
 
@@ -238,6 +239,28 @@ def test_a_compacted_replica_is_repaired(tmp_path):
     cluster.start(1)
     until("the damage is repaired", lambda: (found := damage.describe(cluster[1]))["Noticed"] and not found["Partitions"])
     eq(cluster.values_from(1), Compacted.VALUES, "the values")
+
+
+def test_a_log_is_copied_again_if_its_donors_are_compacted_further(tmp_path, replayed):
+    """Broker 3 has purged a tombstone after its hole, so batches that differ from its former ones could revive a key."""
+    cluster = Replicas(tmp_path, COMPACTED, **FREQUENT_SCRUBS)
+    cluster.write(b"changed", b"former value")
+    cluster.write(b"kept", b"value")
+    cluster.write(b"deleted", b"value")
+    cluster.purge_after(cluster.write(b"deleted", None), *cluster.brokers)
+    cluster.stop(3)
+
+    def with_former_value(broker):
+        with suppress(FileNotFoundError):  # a segment is being replaced
+            return [file for file in (cluster[broker].dirs[0] / f"{TOPIC}-0").glob("*.log") if b"former value" in file.read_bytes()]
+    (file,) = with_former_value(3)
+    flip(file, file.read_bytes().index(b"former value"))
+    cluster.write(b"changed", b"later value")
+    cluster.compact_until("the donors have removed the former value", lambda: with_former_value(1) == with_former_value(2) == [])
+    cluster.start(3)
+    until("broker 3 copies its log again", lambda: "cannot be replaced one by one" in cluster[3].output())
+    eq(cluster.values_from(3), {b"changed": b"later value", b"kept": b"value"}, "the values")
+    eq(damage.describe(cluster[3])["Partitions"], [], "the damaged partitions")
 
 
 @pytest.mark.parametrize("how", [how if how == "flipped" else pytest.param(how, marks=pytest.mark.slow) for how in DAMAGES])
