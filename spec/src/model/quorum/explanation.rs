@@ -176,7 +176,7 @@ fn rule_of_action(before: &World, action: Action) -> &'static str {
             _ if !before.nodes[index(node)].state.may_campaign() => {
                 "An observer looks for a leader, and never campaigns."
             }
-            _ => "A voter that hears of no leader requests pre-votes, without raising its epoch.",
+            _ => "A voter without contact to a leader requests pre-votes, and keeps its epoch.",
         },
         Action::Arrive(..) => "With a majority of pre-votes, a node campaigns in the next epoch.",
         Action::Propose(..) => "Only the leader appends new entries.",
