@@ -11,6 +11,7 @@ use crate::error::LogError;
 use crate::log::Log;
 use crate::lookup::DECOMPRESSED_LIMIT;
 use crate::read::{Batches, Headers, ReadSlice};
+use crate::revision::Revision;
 use crate::segment::Segment;
 
 /// A record found by its timestamp (`ListOffsets`).
@@ -37,7 +38,8 @@ pub struct TimeSearch {
     /// largest known timestamp belongs to a deleted record.
     may_have_larger: bool,
     places: Vec<Place>,
-    changes: u64,
+    /// That of the log at the start of the search.
+    revision: Revision,
 }
 
 /// A part of the log to search.
@@ -213,7 +215,7 @@ impl Log {
             timestamp,
             may_have_larger,
             places,
-            changes: self.changes,
+            revision: self.revision,
         })
     }
 
@@ -229,7 +231,7 @@ impl Log {
 
     /// Returns whether the log has changed such that the result of `search` may be wrong.
     pub fn has_changed_since(&self, search: &TimeSearch) -> bool {
-        self.changes != search.changes
+        self.revision != search.revision
     }
 
     /// Returns the first record with `timestamp` or a later one.

@@ -20,7 +20,7 @@ use kraftig_spec::types::TopicId;
 
 use crate::checkpoint::{self, LEADER_EPOCH, PARTITION_METADATA};
 use crate::disk::{self, DiskError, File};
-use crate::log::Log;
+use crate::log::{Files, Log};
 use crate::manifest::ManifestWrite;
 use crate::partition_dir::{marked_name, name_conflict};
 use crate::producers::snapshot_name;
@@ -311,7 +311,7 @@ impl Log {
             purged: self.purged,
             segment: Copied { base: segment.base, size, is_complete },
             bytes: file.map(|file| (file, from)),
-            has_files: self.has_files,
+            has_files: self.files == Files::Present,
             has_index_files: segment.indexes.is_none(),
             aborted: if is_complete { self.transactions.held_bytes(segment.base) } else { None },
             end,
@@ -348,9 +348,9 @@ impl Log {
         self.deleted.clear();
         // Those files stay in the old directory.
         self.repairs.set_aside_bytes = 0;
-        self.flushed = self.end;
-        self.is_restarting = false;
-        (self.has_files, self.directory_unflushed, self.epochs_unwritten) = (true, true, false);
+        self.flushes.reset(self.end);
+        self.flushes.note_new_name();
+        self.files = Files::Present;
         Ok(old)
     }
 
@@ -361,7 +361,7 @@ impl Log {
             is_last = step.is_last;
             copy.run(&step)?;
         }
-        if let Some(offset) = self.snapshot {
+        if let Some(offset) = self.producers.snapshot() {
             copy.copy_file(&self.directory.join(snapshot_name(offset)))?;
         }
         disk::sync_dir(&copy.path)?;
@@ -370,8 +370,7 @@ impl Log {
 
     /// Renames the log's directory to `-delete`, if it has one, and returns the new path.
     fn retire(&mut self) -> Result<Option<PathBuf>, MoveError> {
-        self.truncations += 1;
-        self.changes += 1;
+        self.revision.note_truncation();
         // If the move fails, the log stays here, and counts a cancelled write as done.
         self.start_write().map_or(Ok(()), ManifestWrite::run)?;
         self.cancel_manifest_writes();

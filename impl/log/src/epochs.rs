@@ -1,5 +1,7 @@
 //! Stores the leader epochs of a log and their first offsets (KIP-101, KIP-279).
 
+use std::ops::Deref;
+
 use kraftig_spec::cleanup::epoch_start;
 use kraftig_spec::partition::Epochs;
 use kraftig_spec::types::Offset;
@@ -10,6 +12,32 @@ use crate::disk::{self, DiskError, ignore_full_disk};
 use crate::error::LogError;
 use crate::log::Log;
 use crate::read::Headers;
+
+/// The epochs of a log, and how their file differs from them.
+#[derive(Debug, Default)]
+pub(crate) struct EpochFile {
+    epochs: Epochs,
+    /// Whether a full disk has prevented a write. It must be repeated before the next append.
+    is_unwritten: bool,
+    /// Whether the file has entries before the log start offset. They do no harm, so they stay
+    /// until it is written again: the flushes of that would delay appends.
+    has_obsolete: bool,
+}
+
+impl EpochFile {
+    /// The file must have these epochs, or get them before the next append.
+    pub(crate) fn new(epochs: Epochs) -> Self {
+        Self { epochs, ..Self::default() }
+    }
+}
+
+impl Deref for EpochFile {
+    type Target = Epochs;
+
+    fn deref(&self) -> &Epochs {
+        &self.epochs
+    }
+}
 
 /// Returns what [`Log::end_of_epoch`] returns for a log that ends at `end` and has these
 /// [boundaries](Log::epoch_boundaries).
@@ -54,12 +82,9 @@ impl Log {
             // The entries of earlier batches are about to be removed. That is no damage.
             self.update_manifest(|it| it.epochs_from = it.epochs_from.max(Some(end)))?;
         }
-        let before = self.epochs.clone();
-        if self.epochs.assign_after(end, epoch, start)
-            && let Err(e) = self.write_epochs()
-        {
-            self.epochs = before;
-            return Err(e.into());
+        let mut epochs = self.epochs.clone();
+        if epochs.assign_after(end, epoch, start) {
+            self.store_epochs(epochs)?;
         }
         Ok(())
     }
@@ -80,11 +105,7 @@ impl Log {
         if self.epochs.entries().is_empty() {
             return Ok(());
         }
-        let before = std::mem::take(&mut self.epochs);
-        if let Err(error) = self.write_epochs() {
-            self.epochs = before;
-            return Err(error.into());
-        }
+        self.store_epochs(Epochs::default())?;
         tracing::warn!(
             "Removed the leader epochs of {}, because it receives messages of format 0 or 1",
             self.directory.display()
@@ -116,26 +137,46 @@ impl Log {
         for (epoch, start) in self.epochs.entries() {
             restored.assign(*epoch, *start);
         }
-        self.epochs = restored;
+        self.epochs.epochs = restored;
         Ok(())
     }
 
-    pub(crate) fn write_epochs(&mut self) -> Result<(), DiskError> {
-        if self.has_files {
-            let text = checkpoint::epochs_text(self.epochs.entries());
+    /// Replaces the epochs, durably. After an error they are unchanged in memory.
+    pub(crate) fn store_epochs(&mut self, epochs: Epochs) -> Result<(), DiskError> {
+        if self.has_files() {
+            let text = checkpoint::epochs_text(epochs.entries());
             disk::replace(&self.directory.join(LEADER_EPOCH), text.as_bytes())?;
         }
-        (self.epochs_unwritten, self.has_obsolete_epochs) = (false, false);
+        self.epochs = EpochFile::new(epochs);
         Ok(())
     }
 
-    /// Writes the epochs after some were removed. On a full disk this is done later: the file is
-    /// written before records are appended, so it contains all of their epochs. Until the next
-    /// append, its additional entries are beyond the log end offset or before the log start offset,
-    /// and are removed when the log is opened.
-    pub(crate) fn epochs_dropped(&mut self) -> Result<(), DiskError> {
-        let written = self.write_epochs();
-        self.epochs_unwritten = written.is_err();
-        ignore_full_disk(written)
+    /// Replaces the epochs after some were removed. On a full disk they are written later, but
+    /// before records are appended, so the file contains all of their epochs. Until then, its
+    /// additional entries are beyond the log end offset or before the log start offset, and are
+    /// removed when the log is opened.
+    pub(crate) fn shorten_epochs(&mut self, epochs: Epochs) -> Result<(), DiskError> {
+        self.epochs = EpochFile { epochs, is_unwritten: true, ..self.epochs };
+        ignore_full_disk(self.write_pending_epochs())
+    }
+
+    pub(crate) fn write_pending_epochs(&mut self) -> Result<(), DiskError> {
+        if self.epochs.is_unwritten { self.store_epochs(self.epochs.clone()) } else { Ok(()) }
+    }
+
+    /// Removes the epochs before the log start offset. `must_write`: the file differs anyway.
+    pub(crate) fn trim_epochs(&mut self, must_write: bool) -> Result<(), DiskError> {
+        let log_start = self.log_start();
+        self.epochs.has_obsolete |= self.epochs.epochs.truncate_from_start(log_start);
+        if must_write || self.epochs.has_obsolete && self.is_metadata {
+            self.shorten_epochs(self.epochs.clone())?;
+        }
+        Ok(())
+    }
+
+    /// Makes the file equal to the epochs.
+    pub(crate) fn close_epochs(&mut self) -> Result<(), DiskError> {
+        self.write_pending_epochs()?;
+        if self.epochs.has_obsolete { self.shorten_epochs(self.epochs.clone()) } else { Ok(()) }
     }
 }

@@ -13,6 +13,43 @@ use crate::log::Log;
 use crate::producers;
 use crate::segment::log_path;
 
+/// What a power loss can take from a log.
+#[derive(Debug)]
+pub(crate) struct Flushes {
+    /// The recovery point.
+    end: i64,
+    /// The time of the last flush.
+    at: i64,
+    /// Whether the flush of a file has failed. It is locked during each flush.
+    has_failed: Arc<Mutex<bool>>,
+    /// Whether the directory has entries that a power loss would remove.
+    has_unflushed_names: bool,
+}
+
+impl Flushes {
+    pub(crate) fn new(end: i64, has_unflushed_names: bool, now: i64) -> Self {
+        Self { end, at: now, has_failed: Arc::default(), has_unflushed_names }
+    }
+
+    pub(crate) fn has_unflushed_names(&self) -> bool {
+        self.has_unflushed_names
+    }
+
+    pub(crate) fn note_new_name(&mut self) {
+        self.has_unflushed_names = true;
+    }
+
+    /// Sets the recovery point of a log whose records were replaced.
+    pub(crate) fn reset(&mut self, end: i64) {
+        self.end = end;
+    }
+
+    /// Notes a truncation to `end`, which flushes its segment.
+    pub(crate) fn truncate(&mut self, end: i64, now: i64) {
+        (self.end, self.at) = (self.end.min(end), now);
+    }
+}
+
 /// A pending flush. It needs no lock on the log.
 #[derive(Debug)]
 pub struct FlushHandle {
@@ -64,17 +101,22 @@ impl FlushHandle {
 }
 
 impl Log {
+    /// Returns the recovery point: all lower offsets are flushed.
+    pub fn flushed_offset(&self) -> i64 {
+        self.flushes.end
+    }
+
     /// Returns whether a flush is due because of `flush.messages` or `flush.ms`.
     pub fn flush_due(&self, now: i64) -> bool {
-        self.end > self.flushed
+        self.end > self.flushes.end
             && (self.reaches_flush_messages(self.end)
                 // The clock may have been set back.
-                || (now - self.flushed_at).abs() >= self.config.flush_ms)
+                || (now - self.flushes.at).abs() >= self.config.flush_ms)
     }
 
     /// Returns whether `flush.messages` requires a flush once the log ends at `end`.
     pub(crate) fn reaches_flush_messages(&self, end: i64) -> bool {
-        end - self.flushed >= self.config.flush_messages
+        end - self.flushes.end >= self.config.flush_messages
     }
 
     /// Prepares a flush of everything appended so far. Call [`FlushHandle::sync`] without a lock on
@@ -88,13 +130,13 @@ impl Log {
         let next_bases: Vec<i64> =
             self.segments.iter().skip(1).map(|s| s.base).chain([self.end]).collect();
         for (segment, end) in self.segments.iter().zip(next_bases) {
-            if end > self.flushed {
+            if end > self.flushes.end {
                 files.push(match segment.open_file() {
                     Some(file) => PathOrFile::File(file.clone()),
                     None => PathOrFile::Path(log_path(&self.directory, segment.base)),
                 });
             }
-            if segment.base >= self.flushed {
+            if segment.base >= self.flushes.end {
                 // The producer snapshot that was written when the segment was created.
                 let snapshot = producers::snapshot_name(segment.base);
                 files.push(PathOrFile::Path(self.directory.join(snapshot)));
@@ -104,7 +146,7 @@ impl Log {
             }
         }
         let mut directories = Vec::new();
-        if self.directory_unflushed {
+        if self.flushes.has_unflushed_names {
             // Without a topic id the log would be accepted for any topic with the same name.
             files.push(PathOrFile::Path(self.directory.join(PARTITION_METADATA)));
             directories.push(self.directory.clone());
@@ -113,17 +155,17 @@ impl Log {
         Ok(FlushHandle {
             files,
             directories,
-            has_failed: self.has_failed_flush.clone(),
+            has_failed: self.flushes.has_failed.clone(),
             up_to: self.end,
             active_base: self.active().base,
-            truncations: self.truncations,
+            truncations: self.truncations(),
         })
     }
 
     /// Registers a completed flush and returns the recovery point.
     pub fn flushed(&mut self, flush: &FlushHandle, now: i64) -> i64 {
-        if flush.truncations == self.truncations {
-            self.flushed = self.flushed.max(flush.up_to);
+        if flush.truncations == self.truncations() {
+            self.flushes.end = self.flushes.end.max(flush.up_to);
             for segment in
                 self.segments.iter_mut().filter(|segment| segment.base < flush.active_base)
             {
@@ -132,11 +174,11 @@ impl Log {
             }
             self.transactions.flushed(flush.active_base);
             if flush.active_base == self.active().base {
-                self.directory_unflushed = false;
+                self.flushes.has_unflushed_names = false;
             }
         }
-        self.flushed_at = now;
-        self.flushed
+        self.flushes.at = now;
+        self.flushes.end
     }
 
     /// Flushes everything appended so far.

@@ -67,6 +67,7 @@ mod purged;
 mod read;
 mod recover;
 mod retain;
+mod revision;
 mod segment;
 mod tail;
 mod tiers;

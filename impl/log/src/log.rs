@@ -1,7 +1,7 @@
 //! The log of a replica: a directory of segments, and their state in memory.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use kraftig_mutable::mutable;
 use kraftig_spec::cleanup::Purged;
@@ -15,10 +15,14 @@ use crate::checkpoint::{self, LEADER_EPOCH, PARTITION_METADATA};
 use crate::compact::Replacement;
 use crate::config::LogConfig;
 use crate::disk::{self, DiskError, ignore_full_disk};
+use crate::epochs::EpochFile;
 use crate::error::LogError;
+use crate::flush::Flushes;
 use crate::manifest::Current;
 use crate::partition_dir;
 use crate::patch::Repairs;
+use crate::producers::LogProducers;
+use crate::revision::Revision;
 use crate::segment::{Segment, log_path};
 use crate::transactions::Transactions;
 
@@ -34,51 +38,36 @@ pub struct Log {
     /// Whether this is the metadata log. Its epochs never decrease, because votes are compared by
     /// them, and its offsets have no gaps. The log of a partition accepts any complete batch.
     pub(crate) is_metadata: bool,
-    /// Whether the directory and its files exist. They are created with the first record: most
-    /// partitions of a cluster are empty for a long time, and creating files is the main cost of a
-    /// new partition.
-    pub(crate) has_files: bool,
-    /// Whether the stored manifest still requests a [restart](crate::tiers). The log is empty, and
-    /// counts as one without files.
-    pub(crate) is_restarting: bool,
+    pub(crate) files: Files,
     /// The segments, ascending and never empty. The last one is active.
     pub(crate) segments: Vec<Segment>,
     /// The local start. The manifest has the log start offset, if that is lower.
     pub(crate) start: i64,
     pub(crate) end: i64,
-    pub(crate) flushed: i64,
-    pub(crate) flushed_at: i64,
-    /// Whether the flush of a file has failed. It is locked during each flush.
-    pub(crate) has_failed_flush: Arc<Mutex<bool>>,
-    /// Whether the directory has entries that a power loss would remove.
-    pub(crate) directory_unflushed: bool,
-    /// The number of truncations. A flush that began before a truncation does not cover records
-    /// that are appended after it.
-    pub(crate) truncations: u64,
-    /// The number of changes of complete segments or of the log start offset. The result of a
-    /// search that began before such a change may be outdated.
-    pub(crate) changes: u64,
-    pub(crate) epochs: Epochs,
-    /// Whether the epochs could not be written because the disk was full. They must be written
-    /// before the next append.
-    pub(crate) epochs_unwritten: bool,
-    /// Whether the file of epochs has entries before the log start offset. They do no harm, so they
-    /// stay until it is written again: the flushes of that would delay appends.
-    pub(crate) has_obsolete_epochs: bool,
-    pub(crate) producers: producer::State,
+    pub(crate) flushes: Flushes,
+    pub(crate) revision: Revision,
+    pub(crate) epochs: EpochFile,
+    pub(crate) producers: LogProducers,
     pub(crate) transactions: Transactions,
     pub(crate) purged: Purged,
     /// `None` as long as there is nothing to store in one.
     pub(crate) manifest: Option<Box<Current>>,
     pub(crate) repairs: Repairs,
-    /// The offset of the newest producer snapshot.
-    pub(crate) snapshot: Option<i64>,
     /// A compacted segment whose files are not renamed yet.
     pub(crate) replacement: Option<Arc<Replacement>>,
     /// The files of deleted segments that remain to be removed.
     pub(crate) deleted: Vec<PathBuf>,
-    /// See [`gaps_at_open`](Self::gaps_at_open).
-    pub(crate) gaps_at_open: Vec<i64>,
+}
+
+/// Whether the directory of a log and its files exist.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Files {
+    /// They are created with the first record: most partitions of a cluster are empty for a long
+    /// time, and creating files is the main cost of a new partition.
+    Absent,
+    /// The stored manifest still requests a [restart](crate::tiers), and the log is empty.
+    Void,
+    Present,
 }
 
 /// The result of an append.
@@ -158,39 +147,33 @@ impl Log {
             config,
             topic_id: Some(topic_id),
             is_metadata: topic_id == TopicId::METADATA,
-            has_files: false,
-            is_restarting: false,
+            files: Files::Absent,
             segments: vec![Segment::new_active(0, now)],
             start: 0,
             end: 0,
-            flushed: 0,
-            flushed_at: now,
-            has_failed_flush: Arc::default(),
-            directory_unflushed: true,
-            truncations: 0,
-            changes: 0,
-            epochs,
-            epochs_unwritten: false,
-            has_obsolete_epochs: false,
-            producers: producer::State::default(),
+            flushes: Flushes::new(0, true, now),
+            revision: Revision::default(),
+            epochs: EpochFile::new(epochs),
+            producers: LogProducers::default(),
             transactions: Transactions::default(),
             purged: Purged::NOTHING,
             manifest: None,
             repairs: Repairs::default(),
-            snapshot: None,
             replacement: None,
             deleted: Vec::new(),
-            gaps_at_open: Vec::new(),
         }
+    }
+
+    pub(crate) fn has_files(&self) -> bool {
+        self.files == Files::Present
     }
 
     /// Creates the directory and its files if they do not exist. Does not flush them.
     pub(crate) fn make(&mut self) -> Result<(), LogError> {
-        if self.has_files {
-            return Ok(());
-        }
-        if self.is_restarting {
-            return self.finish_restart();
+        match self.files {
+            Files::Present => return Ok(()),
+            Files::Void => return self.finish_restart(),
+            Files::Absent => {}
         }
         self.claim_directory()?;
         let text = if self.epochs.entries().is_empty() {
@@ -212,7 +195,7 @@ impl Log {
             disk::create(&self.directory.join(PARTITION_METADATA))?.write_at(text.as_bytes(), 0)?;
         }
         self.active().make(&self.directory, &self.config)?;
-        self.has_files = true;
+        self.files = Files::Present;
         Ok(())
     }
 
@@ -259,14 +242,9 @@ impl Log {
         self.end
     }
 
-    /// Returns the recovery point: all lower offsets are flushed.
-    pub fn flushed_offset(&self) -> i64 {
-        self.flushed
-    }
-
     /// Returns how often the log was truncated or replaced since it was opened.
     pub fn truncations(&self) -> u64 {
-        self.truncations
+        self.revision.truncations()
     }
 
     /// Returns the size of all segments in bytes.
@@ -395,9 +373,7 @@ impl Log {
         now: i64,
     ) -> Result<bool, LogError> {
         self.make()?;
-        if self.epochs_unwritten {
-            self.write_epochs()?;
-        }
+        self.write_pending_epochs()?;
         let is_full = self.active().is_full_for(size, end - 1, timestamp, &self.config, now);
         if is_full {
             self.close_active(now)?;
@@ -457,7 +433,8 @@ impl Log {
         // segment begins before it, as after a truncation to a start inside of a batch.
         self.start = self.start.max(start);
         if self.end < start {
-            (self.end, self.flushed) = (start, start);
+            self.end = start;
+            self.flushes.reset(start);
         }
         appended
     }
@@ -504,31 +481,19 @@ impl Log {
             return Err(e.into());
         }
         self.segments.push(segment);
-        self.directory_unflushed = true;
+        self.flushes.note_new_name();
         Ok(())
-    }
-
-    /// Writes a producer snapshot at the log end offset if there is none.
-    pub(crate) fn write_snapshot(&mut self) -> Result<Option<PathBuf>, DiskError> {
-        if self.end <= self.snapshot.unwrap_or(0) {
-            return Ok(None);
-        }
-        self.write_snapshot_at(self.end).map(Some)
     }
 
     /// Closes the log cleanly. The next start does not scan it if the directory is marked as
     /// cleanly shut down.
     pub fn close(mut self, now: i64) -> Result<(), LogError> {
-        if !self.has_files {
+        if !self.has_files() {
             return Ok(());
         }
         self.settle()?;
         crate::remove_deleted(&self.take_deleted())?;
-        if self.epochs_unwritten {
-            self.write_epochs()?;
-        } else if self.has_obsolete_epochs {
-            self.epochs_dropped()?;
-        }
+        self.close_epochs()?;
         for segment in &mut self.segments {
             // The indexes of a complete segment may not have been written because the disk was
             // full.
@@ -538,9 +503,9 @@ impl Log {
         let snapshot = self.write_snapshot()?;
         // After a clean shutdown, the next start assumes that the directory's entries are durable,
         // even if the log is empty.
-        if self.flushed < self.end
+        if self.flushed_offset() < self.end
             || self.segments.iter().any(|segment| segment.indexes_unflushed)
-            || self.directory_unflushed
+            || self.flushes.has_unflushed_names()
             || self.transactions.unflushed(&self.directory).next().is_some()
         {
             self.flush(now)?;
@@ -557,7 +522,7 @@ impl Log {
     pub fn delete(mut self) -> Result<Option<PathBuf>, LogError> {
         self.settle()?;
         self.cancel_manifest_writes();
-        if !self.has_files {
+        if !self.has_files() {
             // An earlier attempt to create the directory may have failed.
             if self.owns_directory()? {
                 disk::remove_dir(&self.directory)?;

@@ -13,6 +13,7 @@ use crate::index::Paths;
 use crate::log::Log;
 use crate::page_cache::Caching;
 use crate::read::{Batches, HEADERS_CHUNK, Headers, ReadSlice};
+use crate::revision::Revision;
 use crate::segment::Segment;
 use crate::transactions::AbortedTransaction;
 
@@ -51,8 +52,8 @@ struct SegmentQuery {
     /// may be read.
     up_to: Option<i64>,
     continues: bool,
-    /// The value of [`Log::changes`] at the start of the search.
-    changes: u64,
+    /// That of the log at the start of the search.
+    revision: Revision,
 }
 
 /// A fetch from a complete segment, or far from the end of the active one. This may be slow if the
@@ -349,7 +350,7 @@ impl Log {
             min_one_batch,
             up_to: (up_to < end).then_some(up_to),
             continues: up_to >= end && end < self.end,
-            changes: self.changes,
+            revision: self.revision,
         }
     }
 

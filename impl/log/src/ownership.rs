@@ -44,7 +44,7 @@ impl Log {
     /// Returns whether the directory exists and belongs to this log, at least as the remains of a
     /// failed attempt to create it.
     pub(crate) fn owns_directory(&self) -> Result<bool, DiskError> {
-        if self.has_files {
+        if self.has_files() {
             return disk::exists(&self.directory);
         }
         Ok(exists_with_exact_name(&self.directory)? && !self.finds_other_topic_id()?)

@@ -1,5 +1,6 @@
 //! The state of a log's producers (KIP-98), and the `.snapshot` files that store it.
 
+use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
@@ -19,6 +20,39 @@ use crate::transactions::{self, Marker, Transactions};
 const VERSION: i16 = 1;
 const HEADER: usize = 10;
 const ENTRY: usize = 46;
+
+/// The producers of a log, and the offset of their newest snapshot.
+#[derive(Debug, Default)]
+pub(crate) struct LogProducers {
+    state: producer::State,
+    snapshot: Option<i64>,
+}
+
+impl LogProducers {
+    pub(crate) fn snapshot(&self) -> Option<i64> {
+        self.snapshot
+    }
+
+    /// Begins a log without records.
+    pub(crate) fn restart(&mut self, producers: Producers, snapshot: Option<i64>) {
+        self.state.restart(producers);
+        self.snapshot = snapshot;
+    }
+}
+
+impl Deref for LogProducers {
+    type Target = producer::State;
+
+    fn deref(&self) -> &Self::Target {
+        &self.state
+    }
+}
+
+impl DerefMut for LogProducers {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.state
+    }
+}
 
 /// Converts a batch header for [`State`](producer::State).
 pub fn produced(batch: &BatchHeader) -> Batch {
@@ -71,7 +105,7 @@ impl Log {
     /// in tiered storage, until a later call has repeated it without needing them.
     pub(crate) fn load_producers(&mut self, rebuild_from: i64) -> Result<(), LogError> {
         self.transactions = Transactions::default();
-        self.snapshot = None;
+        self.producers.snapshot = None;
         let names = disk::list(&self.directory)?;
         let rebuild_from = rebuild_from.min(self.manifest().lacks_producers.unwrap_or(i64::MAX));
         let rebuild_from = self.load_transaction_indexes(&names, rebuild_from)?;
@@ -84,10 +118,10 @@ impl Log {
             let path = self.directory.join(snapshot_name(offset));
             if !producer::is_usable_snapshot(offset, first, self.end.min(rebuild_from)) {
                 disk::remove(&path)?;
-            } else if self.snapshot.is_none() {
+            } else if self.producers.snapshot.is_none() {
                 if let Some(producers) = read_snapshot(&path)? {
                     known = producers;
-                    self.snapshot = Some(offset);
+                    self.producers.snapshot = Some(offset);
                     from = offset;
                 }
             } else if self.segments.binary_search_by_key(&offset, |segment| segment.base).is_err() {
@@ -97,7 +131,7 @@ impl Log {
         self.producers.restore(known, from);
         self.inspect_from(from)?;
         let lacks_batches = has_hole(self.holes(), from..self.end)
-            || self.snapshot.is_none() && self.may_abort_remote_records()?;
+            || self.producers.snapshot.is_none() && self.may_abort_remote_records()?;
         if lacks_batches {
             // The replay writes snapshots, which a later start must not use.
             self.lack_producers(from)?;
@@ -178,7 +212,7 @@ impl Log {
     fn replay_producers(&mut self, from: i64) -> Result<(), LogError> {
         for index in self.segment_at(from)..self.segments.len() {
             let base = self.segments[index].base;
-            if self.snapshot.unwrap_or(0) < base && base > from {
+            if self.producers.snapshot.unwrap_or(0) < base && base > from {
                 // A later start can then restore the state before this segment.
                 ignore_full_disk(self.write_snapshot_at(base).map(drop))?;
             }
@@ -206,12 +240,20 @@ impl Log {
         Ok(())
     }
 
+    /// Writes a producer snapshot at the log end offset if there is none.
+    pub(crate) fn write_snapshot(&mut self) -> Result<Option<PathBuf>, DiskError> {
+        if self.end <= self.producers.snapshot.unwrap_or(0) {
+            return Ok(None);
+        }
+        self.write_snapshot_at(self.end).map(Some)
+    }
+
     /// Writes a snapshot of the producers' state before `offset`, which must be the current state.
-    pub(crate) fn write_snapshot_at(&mut self, offset: i64) -> Result<PathBuf, DiskError> {
+    fn write_snapshot_at(&mut self, offset: i64) -> Result<PathBuf, DiskError> {
         let path = self.directory.join(snapshot_name(offset));
         disk::create(&path)?.write_at(&snapshot_bytes(self.producers.producers()), 0)?;
-        self.snapshot = Some(offset);
-        self.directory_unflushed = true;
+        self.producers.snapshot = Some(offset);
+        self.flushes.note_new_name();
         Ok(path)
     }
 

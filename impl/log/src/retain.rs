@@ -11,8 +11,9 @@ use kraftig_spec::types::Offset;
 
 use crate::damage::{contradicts, has_hole};
 use crate::disk::{self, DiskError};
+use crate::epochs::EpochFile;
 use crate::error::LogError;
-use crate::log::Log;
+use crate::log::{Files, Log};
 use crate::manifest::Manifest;
 use crate::producers;
 use crate::read::Headers;
@@ -47,8 +48,7 @@ impl Log {
         }
         let base = self.segments[index].base;
         self.update_manifest(|manifest| manifest.unlist(&(base..i64::MAX)))?;
-        self.truncations += 1;
-        self.changes += 1;
+        self.revision.note_truncation();
         while self.segments.len() > index + 1 {
             self.segments[self.segments.len() - 1].remove(&self.directory)?;
             self.segments.pop();
@@ -61,18 +61,18 @@ impl Log {
         // The log start offset may be inside of a batch (`DeleteRecords`). The log end offset must
         // not be lower.
         self.end = end.max(self.start);
-        self.flushed = self.flushed.min(self.end);
+        self.flushes.truncate(self.end, now);
         self.cut_active(position)?;
         disk::sync_dir(&self.directory)?;
-        if self.epochs.truncate_from_end(self.end) {
-            self.epochs_dropped()?;
+        let mut epochs = self.epochs.clone();
+        if epochs.truncate_from_end(self.end) {
+            self.shorten_epochs(epochs)?;
         }
         // A load finds only the aborted transactions that are in files.
         let unstored = self.transactions.first_unstored(self.segments[0].base..base);
         let rebuild_from = if self.is_metadata { i64::MAX } else { unstored.unwrap_or(base) };
         self.load_producers(rebuild_from)?;
         self.mark_end(now)?;
-        self.flushed_at = now;
         Ok(self.end)
     }
 
@@ -138,7 +138,7 @@ impl Log {
         start: i64,
         now: i64,
     ) -> Result<(), LogError> {
-        let is_usual = self.has_files && !self.is_metadata && !self.manifest().has_damage();
+        let is_usual = self.has_files() && !self.is_metadata && !self.manifest().has_damage();
         if !is_usual {
             return self.delete_before(log_start, start, self.segment_at(start), now);
         }
@@ -187,8 +187,8 @@ impl Log {
     /// a power loss, or its offsets would be reused. Therefore this flushes the records up to there
     /// and the names of the remaining segments.
     fn flush_before_start(&mut self, start: i64, now: i64) -> Result<(), LogError> {
-        if start <= self.flushed {
-            if self.directory_unflushed {
+        if start <= self.flushed_offset() {
+            if self.flushes.has_unflushed_names() {
                 disk::sync_dir(&self.directory)?;
             }
             return Ok(());
@@ -235,7 +235,7 @@ impl Log {
     /// Like [`restart_at`](Self::restart_at). `start` is the log start offset for the manifest.
     pub(crate) fn restart(&mut self, offset: i64, start: i64, now: i64) -> Result<(), LogError> {
         self.settle()?;
-        if self.has_files {
+        if self.has_files() {
             // After a crash the log then reaches `start`, however many segments are left.
             self.update_manifest(|manifest| {
                 manifest.segments.clear();
@@ -245,9 +245,8 @@ impl Log {
             // The flush below would fail too, but only after the offsets have changed.
             self.check_name()?;
         }
-        self.truncations += 1;
-        self.changes += 1;
-        if self.has_files {
+        self.revision.note_truncation();
+        if self.has_files() {
             for segment in self.segments.iter().rev() {
                 if !self.is_metadata && segment.size > 0 {
                     // Removing a large file takes long. The new log may reuse the old name.
@@ -263,15 +262,15 @@ impl Log {
             }
         }
         self.forget_records(offset, now);
-        if self.has_files {
+        if self.has_files() {
             // After an error, the next append creates the files.
-            let written = self.write_epochs();
-            self.has_files = false;
+            let written = self.store_epochs(Epochs::default());
+            self.files = Files::Absent;
             written?;
             self.active().make(&self.directory, &self.config)?;
-            self.has_files = true;
+            self.files = Files::Present;
         }
-        self.directory_unflushed = true;
+        self.flushes.note_new_name();
         self.flush(now)?;
         self.update_manifest(|it| *it = Manifest { lost_end: it.lost_end, ..Manifest::new(start) })
     }
@@ -279,11 +278,11 @@ impl Log {
     /// Makes the log an empty one at `offset`, in memory. Does not change the manifest.
     pub(crate) fn forget_records(&mut self, offset: i64, now: i64) {
         self.segments = vec![Segment::new_active(offset, now)];
-        self.epochs = Epochs::default();
-        self.producers.restart(Producers::new());
+        self.epochs = EpochFile::default();
+        self.producers.restart(Producers::new(), None);
         self.transactions = Transactions::default();
-        self.snapshot = None;
-        (self.start, self.end, self.flushed) = (offset, offset, offset);
+        (self.start, self.end) = (offset, offset);
+        self.flushes.reset(offset);
     }
 
     /// Returns the number of segments that [`delete_expired`](Self::delete_expired) will remove. If
@@ -454,15 +453,10 @@ impl Log {
     }
 
     fn forget_first(&mut self, count: usize) -> Result<(), LogError> {
-        self.changes += 1;
+        self.revision.note_change();
         self.segments.drain(..count);
         self.transactions.take_before(self.segments[0].base);
-        let log_start = self.log_start();
-        self.has_obsolete_epochs |= self.epochs.truncate_from_start(log_start);
-        if self.has_obsolete_epochs && self.is_metadata {
-            self.epochs_dropped()?;
-        }
-        Ok(())
+        Ok(self.trim_epochs(false)?)
     }
 }
 

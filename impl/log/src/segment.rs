@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, Weak};
 
 use kraftig_host::sync::lock;
+use kraftig_spec::repair::start;
 use kraftig_wire::batch::{BatchHeader, StoredHeader};
 
 use crate::config::LogConfig;
@@ -140,19 +141,19 @@ impl Segment {
         Self { file: Some(file), ..Self::new_active(base, now) }
     }
 
-    /// Opens an existing segment as a sealed one. Checks only its length.
-    pub(crate) fn open(directory: &Path, base: i64, now: i64) -> Result<Self, LogError> {
+    /// Opens an existing segment as a sealed one.
+    pub(crate) fn open(file: start::File, now: i64) -> Self {
+        Self { size: file.size, ..Self::new(file.base, now) }
+    }
+
+    /// Describes the existing file with this base offset.
+    pub(crate) fn file_at(directory: &Path, base: i64) -> Result<start::File, LogError> {
         let path = log_path(directory, base);
-        let size =
-            u32::try_from(disk::len(&path)?).ok().filter(|size| i32::try_from(*size).is_ok());
-        Ok(Self {
-            size: size.ok_or_else(|| LogError::Damaged {
-                path,
-                position: i32::MAX as u64,
-                problem: "a segment is at most 2 GiB long".to_owned(),
-            })?,
-            ..Self::new(base, now)
-        })
+        let Ok(size) = i32::try_from(disk::len(&path)?) else {
+            let problem = "a segment is at most 2 GiB long".to_owned();
+            return Err(LogError::Damaged { path, position: i32::MAX as u64, problem });
+        };
+        Ok(start::File { base, size: size as u32 })
     }
 
     pub(crate) fn identity(&self) -> Identity {

@@ -13,6 +13,7 @@ use kraftig_wire::batch::{Batch, BatchHeader};
 
 use crate::damage::holes_within;
 use crate::disk::{self, DiskError, ignore_full_disk};
+use crate::manifest::Checksum;
 use crate::{LogError, index};
 
 pub use kraftig_spec::producer::AbortedTransaction;
@@ -86,10 +87,10 @@ impl Aborted {
     fn stored(bytes: &[u8], is_flushed: bool) -> Self {
         let chunk = |bytes: &[u8]| {
             let last_offset = from_entry(bytes.last_chunk()?).1.last_offset;
-            Some(Chunk { last_offset, checksum: Checksum::of(bytes) })
+            Some(Chunk { last_offset, checksum: checksum_of(bytes) })
         };
         let chunks = bytes.chunks(CHUNK).filter_map(chunk).collect();
-        Self::Stored { is_flushed, checksum: Checksum::of(bytes), chunks, awaited: None }
+        Self::Stored { is_flushed, checksum: checksum_of(bytes), chunks, awaited: None }
     }
 }
 
@@ -102,18 +103,8 @@ struct Chunk {
     checksum: Checksum,
 }
 
-/// Identifies the content of an index file. The default is that of an empty or missing one.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Checksum {
-    /// The number of entries.
-    pub(crate) count: u32,
-    pub(crate) crc: u32,
-}
-
-impl Checksum {
-    pub(crate) fn of(bytes: &[u8]) -> Self {
-        Self { count: (bytes.len() / ENTRY) as u32, crc: crc_fast::crc32_iscsi(bytes) }
-    }
+pub(crate) fn checksum_of(bytes: &[u8]) -> Checksum {
+    Checksum { count: (bytes.len() / ENTRY) as u32, crc: crc_fast::crc32_iscsi(bytes) }
 }
 
 impl Transactions {
@@ -302,7 +293,7 @@ impl Transactions {
             Some(Aborted::Held(held) | Aborted::Unnamed(held)) => Ok(Some(held.clone())),
             Some(Aborted::Stored { checksum, .. }) => {
                 let bytes = disk::read(&path(directory, base))?;
-                Ok(parse(&bytes, &(base..i64::MAX)).filter(|_| Checksum::of(&bytes) == *checksum))
+                Ok(parse(&bytes, &(base..i64::MAX)).filter(|_| checksum_of(&bytes) == *checksum))
             }
         }
     }
@@ -371,7 +362,7 @@ fn search(
         let position = (index * CHUNK) as u64;
         let mut bytes = vec![0; chunk.checksum.count as usize * ENTRY];
         file.read_exact_at(&mut bytes, position)?;
-        if Checksum::of(&bytes) != chunk.checksum {
+        if checksum_of(&bytes) != chunk.checksum {
             let problem = "the entries have changed since they were written".to_owned();
             return Err(LogError::Damaged { path: path.to_owned(), position, problem });
         }

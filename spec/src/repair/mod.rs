@@ -8,6 +8,8 @@
 //! * A [`LostEnd`] is a log that ends before records that it had flushed. It looks like the log of
 //!   a slow follower, so replication repairs it. But if it led, the others would truncate to it.
 //!
+//! A [`start`] finds much of both by comparing the files with the [`manifest`] and the checkpoints.
+//!
 //! In both cases the replica *resigns*: it has itself removed from the in-sync and the eligible
 //! replicas, like one on a failed disk. A replica that would mislead the others as their leader is
 //! also *withheld*: it does not lead, even if it is elected. [`Containment`] decides both.
@@ -21,8 +23,10 @@
 //! [`Replica`](crate::partition::Replica), and run in its [`step`](crate::partition::step).
 
 mod containment;
+mod epoch_scan;
 mod excerpt;
 mod holes;
+pub mod manifest;
 #[cfg(feature = "mutants")]
 pub mod mutant;
 mod notice;
@@ -30,6 +34,7 @@ mod replica;
 pub mod round;
 mod scan;
 mod splice;
+pub mod start;
 pub mod trace;
 mod trust;
 
@@ -39,6 +44,7 @@ mod tests;
 pub use containment::{Condition, Containment, Situation, Verdict};
 #[cfg(feature = "model")]
 pub(crate) use containment::{Outlook, Phase};
+pub use epoch_scan::EpochScan;
 pub use excerpt::{AbortCheck, is_in_place};
 pub use holes::Holes;
 pub use notice::{Doubts, LostEnd, Repeats, gap_is_hole, log_start};

@@ -13,6 +13,7 @@
 use std::iter::from_fn;
 
 use kraftig_mutable::mutable;
+use serde::{Deserialize, Serialize};
 
 use super::Holes;
 use crate::partition::Known;
@@ -34,7 +35,8 @@ pub struct Situation<'a> {
 }
 
 /// The beginning of a round, or the result of the last effect.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub enum Event {
     /// The round begins.
     Begin,
@@ -55,7 +57,8 @@ pub enum Event {
 }
 
 /// What the broker does next.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
 pub enum Effect {
     /// Fill the holes with the batches of this donor.
     Fill(NodeId),

@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Condition, Containment, Holes, LostEnd, Situation, Verdict};
+use super::{Condition, Containment, Holes, LostEnd, Situation, Verdict, round};
 use crate::partition::Known;
 use crate::types::{NodeId, Offset};
 
@@ -29,6 +29,22 @@ pub enum Line {
     },
     /// The records with these offsets are stored in separate files, and are about to be cut.
     SetAside(Range<Offset>),
+    /// A step of a round of repairs, before its effect runs. Earlier releases write none.
+    Round(RoundStep),
+}
+
+/// A call of [`round::step`]. The holes and the metadata follow from earlier lines.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RoundStep {
+    /// See [`round::Situation::unfenced`].
+    pub unfenced: Vec<NodeId>,
+    /// See [`round::Situation::can_resign`].
+    pub can_resign: bool,
+    /// The argument.
+    pub event: round::Event,
+    /// The result.
+    pub effect: round::Effect,
 }
 
 /// The damage that a log has noticed.

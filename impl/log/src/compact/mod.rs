@@ -122,7 +122,7 @@ impl Log {
             });
         }
         let last_stable = Offset(self.last_stable_offset(high_watermark));
-        let Offset(stable) = compactable_end(last_stable, Offset(self.flushed));
+        let Offset(stable) = compactable_end(last_stable, Offset(self.flushed_offset()));
         let first = self.segment_at(from);
         let last = self.segments.len() - 1;
         let mut end = last.min(self.segment_at(stable));
@@ -155,7 +155,7 @@ impl Log {
 
     /// Returns whether complete segments are not flushed yet. They cannot be compacted before.
     pub fn has_unflushed_segments(&self) -> bool {
-        self.flushed < self.active().base
+        self.flushed_offset() < self.active().base
     }
 
     /// Returns whether one of these segments begins with a record from before `time`.

@@ -166,7 +166,7 @@ impl Log {
         let base = new.segment.base;
         let at = self.segments.partition_point(|segment| segment.base < base);
         let end = at + new.sources.len();
-        let is_there = new.truncations == self.truncations
+        let is_there = new.truncations == self.truncations()
             && self.is_compactable()
             && end < self.segments.len()
             && self.segments[at..end]
@@ -188,13 +188,13 @@ impl Log {
         let snapshots: Vec<i64> = new.sources[1..]
             .iter()
             .map(|old| old.base)
-            .filter(|base| self.snapshot != Some(*base))
+            .filter(|base| self.producers.snapshot() != Some(*base))
             .collect();
         let next = self.segments[end].base;
         let unlist = self.unlist_later(&(base..next));
         let replacement = Arc::new(Replacement::new(&self.directory, &new, &snapshots, unlist));
         self.transactions.replace(base..next, new.aborted);
-        self.changes += 1;
+        self.revision.note_change();
         self.segments.splice(at..end, [new.segment]);
         self.replacement = Some(replacement.clone());
         Ok(Some(replacement))

@@ -118,7 +118,7 @@ impl Log {
             directory: self.directory.clone(),
             config: self.config.clone(),
             resources,
-            truncations: self.truncations,
+            truncations: self.truncations(),
             dirty: *dirty,
             position,
             aborted: self.transactions.aborted(&self.directory, self.holes(), all.start, &all)?,

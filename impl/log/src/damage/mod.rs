@@ -158,8 +158,8 @@ impl Log {
                 }
             })?;
         }
-        self.changes += 1;
-        self.directory_unflushed = true;
+        self.revision.note_change();
+        self.flushes.note_new_name();
         self.segments[index].adopt(&self.directory, offsets.end, survey)?;
         if index + 1 < self.segments.len() {
             // If the disk is full, the indexes stay in memory.

@@ -4,7 +4,9 @@ use std::ops::{Range, RangeInclusive};
 use std::path::{Path, PathBuf};
 
 use kraftig_spec::partition::Epochs;
-use kraftig_spec::repair::{Holes, Scan};
+use kraftig_spec::repair::start::{self, Belief};
+use kraftig_spec::repair::{EpochScan, Holes, Scan};
+use kraftig_spec::types::Offset;
 use kraftig_wire::batch::StoredHeader;
 
 use super::{Run, Scanner, has_hole, holes_within, offsets_in, typed};
@@ -79,54 +81,6 @@ pub(crate) struct Survey {
     epochs: Vec<(i32, RangeInclusive<i64>)>,
 }
 
-/// A [`Scan`] for which a single batch that contradicts the stored epochs is damage. If several in
-/// a row do, or an unflushed one after which none fits, the stored epochs are wrong.
-struct EpochScan {
-    scan: Scan,
-    /// See [`Inspection::unflushed_from`].
-    unflushed_from: Option<i64>,
-    /// The last batch, if it is the first one in a row that contradicts them.
-    held: Option<Range<i64>>,
-    is_in_row: bool,
-}
-
-impl EpochScan {
-    fn batch(&mut self, offsets: Range<i64>, is_contradiction: bool) {
-        let was_in_row = std::mem::replace(&mut self.is_in_row, is_contradiction);
-        match self.held.take() {
-            Some(held) if is_contradiction => self.scan.batch(typed(&held)),
-            Some(_) => self.scan.damage(),
-            None => {}
-        }
-        if is_contradiction && !was_in_row {
-            self.held = Some(offsets);
-        } else {
-            self.scan.batch(typed(&offsets));
-        }
-    }
-
-    fn damage(&mut self) {
-        self.end_row();
-        self.scan.damage();
-    }
-
-    fn finish(mut self, has_other_digest: bool) -> Holes {
-        self.end_row();
-        self.scan.finish(has_other_digest)
-    }
-
-    /// Decides about the held batch if no batch follows it.
-    fn end_row(&mut self) {
-        match self.held.take() {
-            Some(held) if self.unflushed_from.is_some_and(|from| from <= held.start) => {
-                self.scan.batch(typed(&held));
-            }
-            Some(_) => self.scan.damage(),
-            None => {}
-        }
-    }
-}
-
 impl Inspection {
     /// Returns the inspection of a complete segment about which nothing else is known.
     pub(crate) fn new(path: PathBuf, offsets: Range<i64>, size: u32, config: &LogConfig) -> Self {
@@ -144,6 +98,32 @@ impl Inspection {
             index_interval: config.index_interval_bytes,
             is_old: false,
         }
+    }
+
+    /// Returns the inspection of a segment at a start. It reads the last one to find its end.
+    pub(crate) fn at_start(
+        directory: &Path,
+        belief: &Belief,
+        segment: &start::Segment,
+        epochs: Epochs,
+        config: &LogConfig,
+    ) -> Result<Self, DiskError> {
+        let start::Segment { file, next_base, entry, .. } = *segment;
+        let offsets = file.base..next_base.unwrap_or(i64::MAX);
+        let size = entry.map_or(file.size, |entry| entry.size);
+        let mut inspection = Self {
+            digest: entry.and_then(|entry| entry.digest),
+            is_dense: entry.is_some_and(|entry| entry.is_dense),
+            holes: belief.manifest.holes.clone(),
+            epochs,
+            epochs_from: belief.manifest.epochs_from,
+            unflushed_from: belief.torn_from(segment),
+            ..Self::new(log_path(directory, file.base), offsets, size, config)
+        };
+        if next_base.is_none() {
+            inspection.offsets.end = inspection.find_end(belief.expected_end(segment))?;
+        }
+        Ok(inspection)
     }
 
     pub(crate) fn scanner(&self) -> Result<Scanner, DiskError> {
@@ -223,9 +203,7 @@ impl Inspection {
         let mut scanner = self.scanner()?;
         let mut survey = Survey::new(self.offsets.start, scanner.length);
         let mut scan = Scan::new(typed(&self.offsets), self.is_dense);
-        let unflushed_from = self.unflushed_from;
-        let mut with_epochs =
-            EpochScan { scan: scan.clone(), unflushed_from, held: None, is_in_row: false };
+        let mut with_epochs = EpochScan::new(scan.clone(), self.unflushed_from.map(Offset));
         let (mut read_to, mut is_regular) = (0, true);
         while let Some(batch) = scanner.next_valid()? {
             if !scanner.keep_pace(pace) {
@@ -243,7 +221,7 @@ impl Inspection {
             read_to = batch.position + batch.bytes.len() as u64;
             is_regular &= offsets.start >= survey.segment.summary.end;
             scan.batch(typed(&offsets));
-            with_epochs.batch(offsets, survey.note(self, &batch.header));
+            with_epochs.batch(typed(&offsets), survey.note(self, &batch.header));
             visit(&batch);
         }
         if scanner.length != Some(read_to) || read_to < u64::from(self.size) {
@@ -251,11 +229,10 @@ impl Inspection {
             scan.damage();
             with_epochs.damage();
         }
-        if let (Some(_), Some(_), Some(directory)) =
-            (&with_epochs.held, unflushed_from, self.path.parent())
+        if let Some(directory) = self.path.parent().filter(|_| with_epochs.awaits_successor())
             && begins_in_epochs(directory, self.offsets.end, &self.epochs, self.epochs_from)?
         {
-            with_epochs.unflushed_from = None;
+            with_epochs.successor_fits();
         }
         let known: Vec<_> = holes_within(&self.holes, self.offsets.clone()).collect();
         let mut holes = if self.digest == survey.segment.summary.digest() {

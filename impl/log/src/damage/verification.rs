@@ -127,7 +127,7 @@ impl Log {
                 size: segment.size,
                 summary: segment.summary,
                 largest_timestamp: segment.largest_timestamp(),
-                truncations: self.truncations,
+                truncations: self.truncations(),
             },
             inspection: self.inspection(index),
             indexes: segment.indexes.as_ref().map(Indexes::entries),
@@ -144,7 +144,7 @@ impl Log {
         let Range { start: base, end } = origin.offsets;
         let index = self.segment_at(base);
         let segment = &self.segments[index];
-        if origin.truncations != self.truncations || !segment.has_identity(&origin.identity) {
+        if origin.truncations != self.truncations() || !segment.has_identity(&origin.identity) {
             return Ok(findings);
         }
         let is_right = survey.is_intact && has_right_indexes;
@@ -188,7 +188,7 @@ impl Log {
         if is_active {
             self.close_active(now)?;
         }
-        if is_active || self.flushed < self.segment_offsets(index).end {
+        if is_active || self.flushed_offset() < self.segment_offsets(index).end {
             self.flush(now)?;
         }
         Ok(())
@@ -200,11 +200,10 @@ impl Log {
         let mut epochs = survey.merge_epochs(&self.epochs, &self.epochs, is_last);
         epochs.truncate_from_start(self.log_start());
         // A batch with a larger epoch than the last one is from before the epochs went back.
-        if epochs == self.epochs || !is_last && epochs.latest() != self.epochs.latest() {
+        if epochs == *self.epochs || !is_last && epochs.latest() != self.epochs.latest() {
             return Ok(false);
         }
-        self.epochs = epochs;
-        self.epochs_dropped()?;
+        self.shorten_epochs(epochs)?;
         Ok(true)
     }
 }

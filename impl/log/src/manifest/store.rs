@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use kraftig_host::sync::lock;
 
-use super::{Entry, MANIFEST, Manifest};
+use super::{Entry, MANIFEST, Manifest, text};
 use crate::disk::{self, DiskError};
 use crate::error::LogError;
 use crate::index;
@@ -118,7 +118,7 @@ impl Log {
         if self.is_metadata || new == self.owned_manifest() && !self.has_unwritten_start() {
             return Ok(());
         }
-        if !self.has_files {
+        if !self.has_files() {
             self.make()?;
             disk::sync_parent(&self.directory)?;
         }
@@ -196,7 +196,9 @@ impl Log {
     /// digest is known.
     pub(crate) fn entry_of(&self, index: usize) -> Option<Entry> {
         let (segment, end) = (&self.segments[index], self.segments.get(index + 1)?.base);
-        if end > self.flushed || self.manifest().lacks_producers.is_some_and(|from| from < end) {
+        if end > self.flushed_offset()
+            || self.manifest().lacks_producers.is_some_and(|from| from < end)
+        {
             return None;
         }
         Some(Entry {
@@ -233,7 +235,7 @@ impl Log {
     /// Writes the manifest into a complete copy of the log, durably.
     pub(crate) fn copy_manifest(&self, copy: &Path) -> Result<(), DiskError> {
         let Some(current) = &self.manifest else { return Ok(()) };
-        disk::replace(&copy.join(MANIFEST), current.manifest.text(self.topic_id).as_bytes())
+        disk::replace(&copy.join(MANIFEST), text(&current.manifest, self.topic_id).as_bytes())
     }
 
     /// Removes the file of an earlier log without records, whose directory this log takes over.
@@ -273,10 +275,10 @@ impl Log {
         let (generation, written) = (current.generation, current.written.clone());
         ManifestWrite {
             directory: self.directory.clone(),
-            text: new.text(self.topic_id),
+            text: text(new, self.topic_id),
             generation,
             written,
-            is_directory_unflushed: self.directory_unflushed,
+            is_directory_unflushed: self.flushes.has_unflushed_names(),
             on_full_disk: if is_required { self.fallback_for(new) } else { OnFullDisk::Keep },
         }
     }
@@ -288,7 +290,7 @@ impl Log {
         } else if new.log_start.is_some() {
             let Manifest { start, log_start, epochs_from, .. } = *new;
             let short = Manifest { log_start, epochs_from, ..Manifest::new(start) };
-            OnFullDisk::Overwrite(short.text(self.topic_id))
+            OnFullDisk::Overwrite(text(&short, self.topic_id))
         } else {
             OnFullDisk::Remove
         }

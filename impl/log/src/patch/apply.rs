@@ -9,9 +9,8 @@ use crate::disk::{self, DiskError, ignore_full_disk};
 use crate::error::LogError;
 use crate::index::Paths;
 use crate::log::Log;
-use crate::manifest::Entry;
+use crate::manifest::{Checksum, Entry};
 use crate::segment::log_path;
-use crate::transactions::Checksum;
 
 /// The flushed result of a [`Patch`](super::Patch), for [`Log::apply_patch`]. Dropping it removes
 /// its files.
@@ -101,7 +100,7 @@ impl Log {
         Paths::new(&self.directory, base).remove()?;
         disk::sync_dir(&self.directory)?;
         file.rename(&log_path(&self.directory, base))?;
-        self.changes += 1;
+        self.revision.note_change();
         self.repairs.applied = self.repairs.applied.wrapping_add(1);
         let segment = &mut self.segments[index];
         if !keeps_digest {

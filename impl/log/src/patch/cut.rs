@@ -12,6 +12,7 @@ use crate::damage::unless_lost;
 use crate::disk::{self, DiskError};
 use crate::error::LogError;
 use crate::log::Log;
+use crate::revision::Revision;
 use crate::segment::log_path;
 
 const PREFIX: &str = "kraftig-cut-";
@@ -44,8 +45,7 @@ pub struct CutCopy {
     offset: i64,
     directory: PathBuf,
     /// The counts of the log when the copy began.
-    truncations: u64,
-    changes: u64,
+    revision: Revision,
     parts: Vec<Part>,
 }
 
@@ -108,20 +108,20 @@ impl Log {
                 parts.push(Part { base: segment.base, bytes, copy, is_complete: false });
             }
         }
-        let (truncations, changes) = (self.truncations, self.changes);
-        Ok(CutCopy { offset, directory: self.directory.clone(), truncations, changes, parts })
+        Ok(CutCopy { offset, directory: self.directory.clone(), revision: self.revision, parts })
     }
 
     /// The last step of [`set_aside_from`](Self::set_aside_from). It copies only what `earlier`
     /// lacks, or what has changed since.
     pub fn keep_cut(&mut self, earlier: CutCopy, now: i64) -> Result<(), LogError> {
-        let CutCopy { offset, directory, truncations, changes, parts: mut done } = earlier;
+        let CutCopy { offset, directory, revision, parts: mut done } = earlier;
         let parts = self.begin_cut(offset, now)?.parts;
         if parts.is_empty() {
             return Ok(());
         }
-        let is_same_log = directory == self.directory && truncations == self.truncations;
-        let has_only_grown = changes == self.changes;
+        let is_same_log =
+            directory == self.directory && revision.truncations() == self.truncations();
+        let has_only_grown = revision == self.revision;
         done.retain(|old| is_same_log && old.is_complete);
         let mut copies = Vec::new();
         for mut part in parts {

@@ -182,7 +182,7 @@ impl Log {
         let is_ready = local == LocalSegment { newest_ms: local.newest_ms, ..upload.segment }
             && !local.has_hole
             && index + 1 < self.segments.len()
-            && end <= self.flushed
+            && end <= self.flushed_offset()
             && self.segments[index].is_verified()
             && !awaits_producers;
         if !is_ready {

@@ -95,7 +95,7 @@ impl Log {
         }
         // A roll on a full disk writes no snapshot. It can be rebuilt only before the deletion.
         self.snapshot_at(start)?;
-        if start == self.flushed && self.directory_unflushed {
+        if start == self.flushed_offset() && self.flushes.has_unflushed_names() {
             // The last flush was before the roll. Nothing else will have these producers.
             match disk::open(&self.directory.join(snapshot_name(start))) {
                 Err(error) if error.is_not_found() => {}
@@ -146,12 +146,7 @@ impl Log {
     /// ones, durably. After an error they are unchanged in memory.
     pub fn set_epochs(&mut self, epochs: Epochs) -> Result<(), LogError> {
         self.make()?;
-        let before = std::mem::replace(&mut self.epochs, epochs);
-        if let Err(error) = self.write_epochs() {
-            self.epochs = before;
-            return Err(error.into());
-        }
-        Ok(())
+        Ok(self.store_epochs(epochs)?)
     }
 
     /// Returns the aborted transactions with a local marker that overlap remote `offsets`.

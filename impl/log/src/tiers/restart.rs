@@ -15,8 +15,9 @@ use kraftig_spec::types::TopicId;
 use crate::checkpoint::{self, LEADER_EPOCH, PARTITION_METADATA};
 use crate::config::LogConfig;
 use crate::disk::{self, DiskError};
+use crate::epochs::EpochFile;
 use crate::error::LogError;
-use crate::log::Log;
+use crate::log::{Files, Log};
 use crate::manifest::Manifest;
 use crate::open::offsets_of;
 use crate::producers::{self, snapshot_bytes, snapshot_name};
@@ -53,9 +54,8 @@ impl Log {
         self.begin_restart(start, now)?;
         self.store_empty(end, &epochs, Some(&state.producers))?;
         self.forget_records(end, now);
-        self.epochs = epochs;
-        self.producers.restart(state.producers.clone());
-        self.snapshot = Some(end);
+        self.epochs = EpochFile::new(epochs);
+        self.producers.restart(state.producers.clone(), Some(end));
         Ok(())
     }
 
@@ -70,7 +70,7 @@ impl Log {
         now: i64,
     ) -> Result<Self, LogError> {
         let empty = Self::empty(directory.to_path_buf(), TopicId::default(), None, config, now);
-        let mut log = Self { topic_id, is_metadata: false, is_restarting: true, ..empty };
+        let mut log = Self { topic_id, is_metadata: false, files: Files::Void, ..empty };
         log.forget_records(manifest.restart_at.unwrap_or(manifest.start), now);
         log.set_manifest(Manifest { restart_at: None, ..manifest.clone() });
         // The process may have ended before the manifest was durable.
@@ -89,11 +89,10 @@ impl Log {
         self.settle()?;
         self.make()?;
         self.request_restart(start)?;
-        self.truncations += 1;
-        self.changes += 1;
+        self.revision.note_truncation();
         self.forget_records(start, now);
         self.set_manifest(self.empty_manifest(start));
-        (self.has_files, self.is_restarting) = (false, true);
+        self.files = Files::Void;
         Ok(())
     }
 
@@ -140,8 +139,7 @@ impl Log {
         manifest.set_starts(self.start, end);
         self.replace_manifest_file(&manifest)?;
         self.set_manifest(manifest);
-        (self.has_files, self.is_restarting) = (true, false);
-        (self.epochs_unwritten, self.has_obsolete_epochs) = (false, false);
+        self.files = Files::Present;
         Ok(())
     }
 

@@ -271,7 +271,7 @@ impl Replicas {
         }
         let Running { name, replica, repair, .. } = running;
         repair.check_step(step, replica, &offsets).map_err(|it| it.of(&*name))?;
-        repair.check_cut(step, &offsets, high_watermark).map_err(|it| it.of(&*name))
+        repair.check_cut(step, replica, &offsets, high_watermark).map_err(|it| it.of(&*name))
     }
 
     fn running(&mut self, replica: u64) -> Result<&mut Running, Deviation> {

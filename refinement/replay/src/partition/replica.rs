@@ -168,7 +168,7 @@ impl Running {
             RepairLine::Patched { donor: None, .. } => self.batches.forget(offsets.end),
             _ => {}
         }
-        self.repair.observe(self.replica.id(), &offsets, line)?;
+        self.repair.observe(&self.replica, &offsets, line)?;
         self.repair.resize(&offsets);
         self.update_last_stable_offset();
         Ok(())

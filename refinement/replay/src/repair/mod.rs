@@ -6,11 +6,13 @@
 
 pub mod tampered;
 
+use std::fmt::Debug;
 use std::ops::Range;
 
 use kraftig_spec::partition::trace::Step;
 use kraftig_spec::partition::{Effect, Event, Replica};
-use kraftig_spec::repair::trace::{Damage, Decision, Line};
+use kraftig_spec::repair::round::{self, Round};
+use kraftig_spec::repair::trace::{Damage, Decision, Line, RoundStep};
 use kraftig_spec::repair::{Condition, Holes, Situation, committed_cut};
 use kraftig_spec::types::{NodeId, Offset};
 
@@ -30,6 +32,9 @@ deviations! {
     /// A follower sets committed records aside before it cuts them. To copy its log again, it also
     /// stores that it lacks them.
     CutIsSetAside,
+    /// Each step of a round of repairs has the effect that the core returns. A hole is filled only
+    /// from the donor that it has selected, and a log is copied again only if it has decided so.
+    RoundStep,
 }
 
 /// Why the batches of a read are excused.
@@ -52,6 +57,9 @@ pub(crate) struct Repair {
     decision: Option<Box<Decision>>,
     /// The records that are set aside for the next cut.
     set_aside: Option<Range<Offset>>,
+    round: Round,
+    /// The last effect of a round. An earlier release traces none.
+    round_effect: Option<round::Effect>,
 }
 
 impl Repair {
@@ -72,13 +80,14 @@ impl Repair {
         self.tampered_from.is_some_and(|from| from <= offset)
     }
 
-    /// Checks a line of the replica on the node `id`, whose log has these `offsets`.
+    /// Checks a line of a replica whose log has these `offsets`.
     pub(crate) fn observe(
         &mut self,
-        id: NodeId,
+        replica: &Replica,
         offsets: &Range<Offset>,
         line: &Line,
     ) -> Result<(), Deviation> {
+        let id = replica.id();
         match line {
             Line::Damaged(damage) => self.change(offsets.end, damage)?,
             Line::Contained(decision) => {
@@ -92,12 +101,41 @@ impl Repair {
                 Rule::DamageEndsForCause.require(*donor != Some(id), || {
                     format!("it is its own donor for {patched:?}")
                 })?;
+                if let Some(donor) = donor {
+                    self.check_round_effect(|effect| effect == round::Effect::Fill(*donor), line)?;
+                }
                 self.has_gap |= donor.is_none();
                 self.damage.holes.remove(patched);
             }
             Line::SetAside(offsets) => self.set_aside = Some(offsets.clone()),
+            Line::Round(step) => self.check_round(replica, step)?,
         }
         Ok(())
+    }
+
+    fn check_round(&mut self, replica: &Replica, step: &RoundStep) -> Result<(), Deviation> {
+        let situation = round::Situation {
+            id: replica.id(),
+            holes: &self.damage.holes,
+            known: replica.known(),
+            unfenced: &step.unfenced,
+            can_resign: step.can_resign,
+        };
+        let effect = round::step(&mut self.round, &situation, step.event.clone());
+        self.round_effect = Some(effect);
+        Rule::RoundStep.require(effect == step.effect, || {
+            format!("in {situation:?}, the core returns {effect:?} for {step:?}")
+        })
+    }
+
+    /// Checks that the last effect of a round is the cause of an `action`.
+    fn check_round_effect(
+        &self,
+        is_cause: impl Fn(round::Effect) -> bool,
+        action: &dyn Debug,
+    ) -> Result<(), Deviation> {
+        let Some(effect) = self.round_effect else { return Ok(()) };
+        Rule::RoundStep.require(is_cause(effect), || format!("{action:?} follows {effect:?}"))
     }
 
     fn check_decision(
@@ -178,6 +216,7 @@ impl Repair {
     pub(crate) fn check_cut(
         &mut self,
         step: &Step,
+        replica: &Replica,
         offsets: &Range<Offset>,
         high_watermark: Offset,
     ) -> Result<(), Deviation> {
@@ -186,6 +225,11 @@ impl Repair {
             _ => None,
         });
         let Some(to) = to else { return Ok(()) };
+        if let Event::CopyAgain(start) = step.event {
+            let leader_epoch = replica.known().leader_epoch;
+            let cause = round::Effect::CopyAgain { leader_epoch, start };
+            self.check_round_effect(|effect| effect == cause, &step.event)?;
+        }
         let set_aside = self.set_aside.take();
         let cut = if let Event::Fetched(answer) = &step.event {
             committed_cut(answer.outcome, to, high_watermark).unwrap_or(to..to)

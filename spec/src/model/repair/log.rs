@@ -1,10 +1,13 @@
 //! The files of a replica, and what its broker has stored about their damage.
 
+use std::convert::Infallible;
 use std::ops::Range;
 
 use crate::cleanup::Purged;
 use crate::partition::{self, EpochEnd, Epochs};
-use crate::repair::{Condition, Holes, LostEnd, Scan, log_start};
+use crate::repair::manifest::{Checksum, Entry, Manifest};
+use crate::repair::start::{self, Checkpoints, Facts};
+use crate::repair::{Condition, Holes, LostEnd, Scan};
 use crate::types::{Epoch, Offset};
 
 /// What was written at an offset. All records have the same key.
@@ -142,25 +145,53 @@ impl Log {
         }
     }
 
-    /// Notices what the list of segments and the checkpoints reveal.
+    /// Notices what the manifest and the checkpoints reveal. An empty segment follows the batches.
     pub(super) fn open(&mut self, high_watermark: u8) {
         let exists = |offset: &u8| self.batch(*offset).is_some_and(|it| it.file != File::Missing);
-        let first_segment = self.offsets().find(exists).unwrap_or(self.end());
-        let start = wide(self.start);
-        self.delete_before(narrow(log_start(Some(start), start, wide(first_segment))));
+        let file = |base: u8, size| start::File { base: base.into(), size };
+        let complete = self.offsets().filter(exists).map(|base| file(base, 1));
+        let files: Vec<_> = complete.chain([file(self.end(), 0)]).collect();
+        let checkpoints = Checkpoints {
+            recovery_point: self.flushed.into(),
+            start: self.start.into(),
+            high_watermark: high_watermark.into(),
+            ..Checkpoints::default()
+        };
+        let manifest = Some(&self.manifest());
+        let facts = Facts { checkpoints, manifest, files: &files, ..Facts::default() };
+        let Ok(belief) = start::believe(&facts, |base| Ok::<_, Infallible>(base + 1));
         for offset in self.offsets() {
-            match self.batches[usize::from(offset)].file {
-                File::Missing => self.verify(offset),
-                File::Decayed => self.batch_mut(offset).file = File::Flipped,
-                File::Intact | File::Flipped => {}
+            let is_absent = belief.absent.contains(&offset.into());
+            if is_absent || self.batches[usize::from(offset)].file == File::Decayed {
+                self.batch_mut(offset).file = File::Flipped;
             }
         }
-        let end = self.end();
-        if let Some(lost) = LostEnd::at_start(wide(end), wide(self.flushed), wide(high_watermark)) {
-            self.store_lost_end(lost);
-            self.truncate(end);
+        let manifest = belief.conclude(&files, self.end().into()).manifest;
+        (self.start, self.holes) = (manifest.start as u8, manifest.holes);
+        self.lost_end = manifest.lost_end.map(|lost| narrow(lost.committed));
+        if self.end() < self.flushed {
+            self.truncate(self.end());
         }
         self.flushed = self.end();
+    }
+
+    /// Returns the manifest, which lists each segment.
+    fn manifest(&self) -> Manifest {
+        let entry = |base: u8| Entry {
+            base: base.into(),
+            end: i64::from(base) + 1,
+            size: 1,
+            digest: None,
+            largest_timestamp: -1,
+            is_dense: false,
+            aborted: Checksum::default(),
+        };
+        Manifest {
+            segments: self.offsets().map(entry).collect(),
+            holes: self.holes.clone(),
+            lost_end: self.condition().lost_end,
+            ..Manifest::new(self.start.into())
+        }
     }
 
     /// Scans a segment, and stores its holes.
