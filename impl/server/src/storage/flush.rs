@@ -5,7 +5,8 @@ use std::sync::Arc;
 use kraftig_host::task::spawn_blocking_steps;
 use kraftig_wire::ErrorCode;
 
-use super::{Partition, now_ms};
+use crate::storage::now_ms;
+use crate::storage::partition::Partition;
 
 /// Waits until the records below `end` are flushed. The number of threads per disk is limited, so
 /// that a slow disk does not delay flushes to others.

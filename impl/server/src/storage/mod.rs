@@ -1,42 +1,12 @@
 //! The partitions of this node and their log directories. They follow the metadata, and are closed
 //! when the node stops.
 
-mod apply;
-mod assignments;
-mod brake;
-mod catalogs;
-mod checkpoints;
-mod cleaner;
-mod cluster;
-mod creation;
-mod damage;
-mod deletion;
-mod directory;
+mod directories;
 mod flush;
-mod found;
-mod housekeeping;
-mod location;
-mod moves;
-mod observe;
-mod on_first_use;
+mod hosting;
 mod partition;
-mod placement;
-mod recovery;
-mod remote_reads;
-mod renames;
-mod roles;
-mod scrub;
-mod shared_replicas;
-mod shutdown;
-mod stored_offsets;
-mod strays;
-mod throttle;
-mod topic_config;
-mod trace;
-mod traffic;
-mod validate;
-mod verifier;
-mod write_back;
+mod shared;
+mod upkeep;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -59,34 +29,35 @@ use tokio::sync::futures::Notified;
 use crate::config::Config;
 use crate::trace::BrokerTrace;
 
-use assignments::Assignments;
-use checkpoints::StaleEntries;
-use cleaner::Cleaner;
-use cluster::Cluster;
-use directory::LogDirectory;
-use found::FoundIn;
-use housekeeping::Intervals;
-use location::Candidates;
-use moves::Moves;
-use recovery::recovery_threads;
-use scrub::Scrub;
-use topic_config::TopicConfig;
+use directories::checkpoints::StaleEntries;
+use directories::directory::LogDirectory;
+use directories::location::Candidates;
+use hosting::found::FoundIn;
+use hosting::housekeeping::Intervals;
+use hosting::moves::Moves;
+use hosting::recovery::recovery_threads;
+use shared::assignments::Assignments;
+use shared::cluster::Cluster;
+use shared::topic_config::TopicConfig;
+use upkeep::cleaner::Cleaner;
+use upkeep::scrub::Scrub;
 
-pub(crate) use catalogs::{Catalogs, Prefix, RemotePartition};
-pub(crate) use cluster::Key;
 pub(crate) use flush::flush;
+pub(crate) use hosting::observe::trace_shutdown_files;
+pub use hosting::recovery::OpenError;
+pub(crate) use hosting::recovery::holds_replica;
 pub(crate) use kraftig_spec::partition::{Isolation, Reader};
-pub(crate) use observe::{describe_batches, trace_shutdown_files};
+pub(crate) use partition::observe::describe_batches;
+use partition::trace::Tracer;
+pub(crate) use partition::validate::{MAX_DECOMPRESSED, Prepared, Refusal, prepare};
 pub(crate) use partition::{
     Aborts, Appended, Commit, Extent, FetchPosition, Figures, Located, Next, Offered, Partition,
     Readable, ReplicaFetch, Source, Taken, Visible, Waiter, Wanted,
 };
-pub use recovery::OpenError;
-pub(crate) use recovery::holds_replica;
-pub(crate) use remote_reads::{Download, RemoteJob, RemoteReads, Search, Window};
-use trace::Tracer;
-pub(crate) use traffic::{COUNTS, Count, Traffic};
-pub(crate) use validate::{MAX_DECOMPRESSED, Prepared, Refusal, prepare};
+pub(crate) use shared::catalogs::{Prefix, RemotePartition};
+pub(crate) use shared::cluster::Key;
+pub(crate) use shared::remote_reads::{Download, RemoteJob, RemoteReads, Search, Window};
+pub(crate) use shared::traffic::{COUNTS, Count, Traffic};
 
 /// A log directory of this node. If it is readable, it is formatted and locked.
 #[derive(Clone, Debug)]
@@ -123,7 +94,7 @@ pub struct ReplicaManager {
     /// The replicas found in each of `directories`, until the first image is applied.
     found: Mutex<Option<Vec<FoundIn>>>,
     /// The replicas that were set aside, and may be needed again.
-    strays: Mutex<strays::Strays>,
+    strays: Mutex<hosting::strays::Strays>,
     /// Log directories with replicas that were not recovered after a crash. They must not be marked
     /// as cleanly shut down.
     unrecovered: Mutex<HashSet<PathBuf>>,
@@ -166,7 +137,7 @@ struct HostedTopic {
     /// The topic in the last applied image.
     topic: Arc<Topic>,
     config: Arc<TopicConfig>,
-    /// The partitions, without those that will be [created on first use](on_first_use).
+    /// The partitions, without those that will be [created on first use](hosting::on_first_use).
     partitions: BTreeMap<i32, Arc<Partition>>,
 }
 
@@ -200,7 +171,7 @@ impl ReplicaManager {
             })
         });
         let taken: Vec<_> = taken.collect();
-        placement::cordon(&taken, config);
+        hosting::placement::cordon(&taken, config);
         let cluster = Arc::new(Cluster::new(config, metadata));
         Arc::new(Self {
             node_id: config.node_id,
@@ -440,7 +411,7 @@ impl ReplicaManager {
         &self.directories
     }
 
-    /// Returns all partitions, except those that will be [created on first use](on_first_use).
+    /// Returns all partitions, except those that will be [created on first use](hosting::on_first_use).
     pub(crate) fn partitions(&self) -> Vec<Arc<Partition>> {
         self.topics().by_id.values().flat_map(|topic| topic.partitions.values().cloned()).collect()
     }

@@ -9,8 +9,8 @@ use kraftig_wire::ErrorCode;
 use kraftig_wire::batch::BatchHeader;
 
 use super::delayed_produce::Commit;
+use super::validate::{Prepared, Refusal};
 use super::{Partition, State};
-use crate::storage::validate::{Prepared, Refusal};
 
 /// Maximum number of batches per write. It bounds the checks that are repeated when the log accepts
 /// only the first ones.

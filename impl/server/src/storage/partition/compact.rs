@@ -8,8 +8,8 @@ use kraftig_spec::partition::Event;
 use kraftig_spec::types::{NodeId, Offset};
 
 use super::follower::Progress;
+use super::trace;
 use super::{LazyLog, Partition};
-use crate::storage::trace;
 
 /// Maximum time since its last fetch for which a follower on a live broker holds purges back. It
 /// may have lost its log directory, and would then do so for ever.

@@ -11,8 +11,8 @@ use kraftig_spec::types::{DirectoryId, NodeId, Offset};
 use kraftig_wire::ErrorCode;
 
 use super::{LazyLog, Partition, State, known};
-use crate::storage::damage::{Contained, Damage, is_damaged};
 use crate::storage::now_ms;
+use crate::storage::shared::damage::{Contained, Damage, is_damaged};
 
 /// Delay before an assignment is repeated that the metadata does not show.
 const REPORT_INTERVAL_MS: i64 = 1000;

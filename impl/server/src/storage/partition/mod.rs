@@ -12,6 +12,7 @@ mod follow;
 mod follower;
 mod lazy_log;
 mod lead;
+pub(super) mod observe;
 mod read;
 mod relocate;
 mod remote;
@@ -20,6 +21,8 @@ mod repair;
 mod start;
 mod throttled;
 mod tiers;
+pub(super) mod trace;
+pub(super) mod validate;
 mod verify;
 mod view;
 mod waiters;
@@ -38,12 +41,12 @@ use kraftig_spec::partition::{self, Effect, Event, Known, NotWritable, Replica, 
 use kraftig_spec::types::{Epoch, NodeId, Offset, TopicId};
 use kraftig_wire::ErrorCode;
 
-use super::cluster::{Cluster, Key};
-use super::location::Location;
-use super::now_ms;
-use super::topic_config::TopicConfig;
-use super::trace::Traced;
-use super::traffic::Traffic;
+use crate::storage::directories::location::Location;
+use crate::storage::now_ms;
+use crate::storage::partition::trace::Traced;
+use crate::storage::shared::cluster::{Cluster, Key};
+use crate::storage::shared::topic_config::TopicConfig;
+use crate::storage::shared::traffic::Traffic;
 use crate::threads::wait;
 use crate::warnings::warn_occasionally;
 
@@ -93,7 +96,7 @@ struct State {
     log: Option<LazyLog>,
     config: Arc<TopicConfig>,
     /// The replication state: the leader, the ISR and the high watermark. Until the log is built,
-    /// it is [shared](super::shared_replicas) with other partitions.
+    /// it is [shared](crate::storage::shared::shared_replicas) with other partitions.
     replica: Arc<Replica>,
     /// The followers since this node became the leader, including those that have not fetched yet.
     followers: Box<[Follower]>,

@@ -15,7 +15,7 @@ use kraftig_wire::batch::BatchError;
 
 use super::lead::code;
 use super::{LazyLog, Partition, State};
-use crate::storage::remote_reads::{Generation, Query};
+use crate::storage::shared::remote_reads::{Generation, Query};
 
 /// The result of a search by time. The inner error is a record that is too large.
 type Searched = Result<Result<Option<TimestampedOffset>, BatchError>, LogError>;

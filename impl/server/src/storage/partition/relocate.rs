@@ -1,4 +1,4 @@
-//! The partition's part of a [move](crate::storage::moves) to another log directory.
+//! The partition's part of a [move](crate::storage::hosting::moves) to another log directory.
 
 use std::io::ErrorKind;
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ use kraftig_log::disk::DiskError;
 use kraftig_spec::partition::Event;
 
 use super::{LazyLog, Offsets, Partition};
-use crate::storage::directory::LogDirectory;
+use crate::storage::directories::directory::LogDirectory;
 
 /// The result of an attempt to switch to a copy.
 #[derive(Debug)]

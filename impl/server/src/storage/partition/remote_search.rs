@@ -9,7 +9,7 @@ use kraftig_wire::ErrorCode;
 use tokio::sync::oneshot;
 
 use super::{Partition, Wanted};
-use crate::storage::remote_reads::Search;
+use crate::storage::shared::remote_reads::Search;
 
 type Found = Result<Option<TimestampedOffset>, ErrorCode>;
 

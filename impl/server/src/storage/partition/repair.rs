@@ -14,7 +14,7 @@ use kraftig_spec::types::{Epoch, NodeId, Offset};
 use kraftig_wire::ErrorCode;
 
 use super::{LazyLog, Partition, State};
-use crate::storage::brake::Brake;
+use crate::storage::directories::brake::Brake;
 use crate::storage::now_ms;
 use crate::warnings::warn_occasionally;
 

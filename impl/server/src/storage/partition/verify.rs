@@ -13,7 +13,7 @@ use rustix::io::Errno;
 
 use super::Partition;
 use crate::storage::now_ms;
-use crate::storage::verifier::Job;
+use crate::storage::shared::verifier::Job;
 
 /// Maximum size of a log that a fetch verifies by itself. That costs about as much as its read.
 const MAX_INLINE_BYTES: u64 = 64 << 10;

@@ -1,0 +1,171 @@
+//! A log directory: its state, and the limits of threads that wait for its disk.
+
+use std::error::Error;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use kraftig_host::clock::Instant;
+use kraftig_host::sync::lock;
+use kraftig_log::LogError;
+use kraftig_log::checkpoint::CheckpointError;
+use kraftig_log::disk::DiskError;
+use kraftig_spec::types::DirectoryId;
+use kraftig_wire::ErrorCode;
+use rustix::io::Errno;
+use tokio::sync::{Notify, Semaphore};
+
+use super::checkpoints;
+use super::write_back::WriteBackThread;
+use crate::storage::hosting::renames::Unrenamed;
+use crate::threads::{self, VERIFYING_THREADS, disk_threads};
+
+/// A log directory of this node.
+#[derive(Debug)]
+pub(crate) struct LogDirectory {
+    pub(crate) path: Box<Path>,
+    pub(crate) id: DirectoryId,
+    /// Whether a write or flush has failed. The state of the disk is unknown then, so nothing in
+    /// the directory is used any more.
+    offline: AtomicBool,
+    /// Whether `cordoned.log.dirs` contains it.
+    pub(in crate::storage) cordoned: AtomicBool,
+    /// The number of moves that have reported this directory and have not switched to it. Cancelled
+    /// ones count too, because their report may still reach the metadata.
+    pub(in crate::storage) awaited: AtomicUsize,
+    /// Whether an operation has failed since the last call of `take_failed`.
+    failed: AtomicBool,
+    /// The time of the last warning about a lack of resources.
+    warned: Mutex<Option<Instant>>,
+    /// Notified when the directory goes offline.
+    gone: Arc<Notify>,
+    /// Limits the threads that wait for this disk on behalf of requests.
+    pub(crate) requests: Arc<Semaphore>,
+    /// Limits the threads that flush or delete records.
+    pub(crate) flushes: Semaphore,
+    /// Limits the threads that verify segments in the background.
+    pub(in crate::storage) verifications: Semaphore,
+    pub(in crate::storage) write_back: WriteBackThread,
+    /// The checkpoint files.
+    pub(in crate::storage) checkpoints: Mutex<checkpoints::Files>,
+    /// Limits the threads that write a checkpoint on behalf of requests.
+    pub(in crate::storage) checkpoint_writers: Semaphore,
+    /// The renames to retry.
+    pub(in crate::storage) unrenamed: Mutex<Unrenamed>,
+}
+
+/// Minimum interval between warnings about a lack of file descriptors or disk space, which affects
+/// every request.
+const WARN_INTERVAL: Duration = Duration::from_secs(10);
+
+impl LogDirectory {
+    /// Creates one of `count` log directories.
+    pub(crate) fn new(path: &Path, id: DirectoryId, gone: Arc<Notify>, count: usize) -> Self {
+        let (requests, flushes) = disk_threads(count);
+        Self {
+            path: path.into(),
+            id,
+            offline: AtomicBool::new(false),
+            cordoned: AtomicBool::new(false),
+            awaited: AtomicUsize::new(0),
+            failed: AtomicBool::new(false),
+            warned: Mutex::default(),
+            gone,
+            requests: Arc::new(Semaphore::new(requests)),
+            flushes: Semaphore::new(flushes),
+            verifications: Semaphore::new(VERIFYING_THREADS),
+            write_back: WriteBackThread::default(),
+            checkpoints: Mutex::default(),
+            checkpoint_writers: Semaphore::new(1),
+            unrenamed: Mutex::default(),
+        }
+    }
+
+    /// Creates a placeholder that is offline from the start, for an unreadable log directory or an
+    /// unusable replica.
+    pub(crate) fn unreadable(path: &Path, gone: Arc<Notify>) -> Self {
+        Self { offline: AtomicBool::new(true), ..Self::new(path, DirectoryId::LOST, gone, 1) }
+    }
+
+    /// Returns the path by which clients know the directory.
+    pub(crate) fn absolute_path(&self) -> PathBuf {
+        std::path::absolute(&self.path).unwrap_or_else(|_| self.path.to_path_buf())
+    }
+
+    /// Whether the directory gets no new replicas (KIP-1066).
+    pub(crate) fn is_cordoned(&self) -> bool {
+        self.cordoned.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn is_offline(&self) -> bool {
+        self.offline.load(Ordering::Acquire)
+    }
+
+    /// Runs `work`, which uses partitions of this directory and may wait for its disk.
+    pub(crate) async fn access<F: Future>(&self, work: F) -> F::Output {
+        threads::on_disk(Some(&self.requests), work).await
+    }
+
+    /// Runs `work`, which uses partitions of this directory and may wait for its disk. For requests
+    /// that use several directories: fails instead of waiting if the disk stalls and enough threads
+    /// wait for it.
+    pub(crate) fn try_access<T>(&self, work: impl FnOnce() -> T) -> Result<T, ErrorCode> {
+        threads::try_on_disk(&self.requests, work).ok_or(ErrorCode::KAFKA_STORAGE_ERROR)
+    }
+
+    /// Returns whether an operation has failed since the last call.
+    pub(crate) fn take_failed(&self) -> bool {
+        self.failed.swap(false, Ordering::AcqRel)
+    }
+
+    /// Records a failure for [`take_failed`](Self::take_failed). The directory remains in use.
+    pub(in crate::storage) fn note_failure(&self) {
+        self.failed.store(true, Ordering::Release);
+    }
+
+    /// Handles an error: takes the directory offline, unless only file descriptors or disk space
+    /// are lacking. In that case the data on the disk is unchanged, and the resource may be
+    /// available later.
+    pub(crate) fn fail(&self, error: &(dyn Error + 'static)) {
+        self.note_failure();
+        if is_out_of_descriptors(error) || is_out_of_room(error) {
+            let mut warned = lock(&self.warned);
+            if warned.is_none_or(|at| at.elapsed() >= WARN_INTERVAL) {
+                *warned = Some(Instant::now());
+                tracing::warn!("{error}. The log directory {} remains in use", self.path.display());
+            }
+            return;
+        }
+        self.take_offline(error);
+    }
+
+    /// Takes the directory offline, whatever the error is.
+    pub(in crate::storage) fn take_offline(&self, error: &dyn Error) {
+        tracing::error!("Log directory {} is offline: {error}", self.path.display());
+        self.offline.store(true, Ordering::Release);
+        self.gone.notify_waiters();
+    }
+}
+
+pub(in crate::storage) fn is_out_of_descriptors(error: &(dyn Error + 'static)) -> bool {
+    std::iter::successors(Some(error), |&error| error.source())
+        .filter_map(|error| error.downcast_ref::<std::io::Error>()?.raw_os_error())
+        .any(|errno| [Errno::MFILE, Errno::NFILE].map(Errno::raw_os_error).contains(&errno))
+}
+
+fn is_out_of_room(error: &(dyn Error + 'static)) -> bool {
+    let of_checkpoint = |error: &CheckpointError| match error {
+        CheckpointError::Disk(error) => error.is_out_of_room(),
+        CheckpointError::Malformed { .. } => false,
+    };
+    if let Some(error) = error.downcast_ref::<DiskError>() {
+        return error.is_out_of_room();
+    }
+    match error.downcast_ref::<LogError>() {
+        Some(LogError::Disk(error)) => error.is_out_of_room(),
+        Some(LogError::Checkpoint(error)) => of_checkpoint(error),
+        Some(_) => false,
+        None => error.downcast_ref::<CheckpointError>().is_some_and(of_checkpoint),
+    }
+}

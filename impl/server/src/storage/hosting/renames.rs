@@ -1,0 +1,85 @@
+//! Repeats the renames of removed replicas that have failed for lack of disk space or file
+//! descriptors. Kafka takes the log directory offline instead.
+//!
+//! Until such a directory has lost its name, no log directory gets a new replica with that name.
+//! The next start could not tell which of the two is the current one.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use kraftig_host::sync::lock;
+use kraftig_log::disk::{self, DiskError};
+use kraftig_log::partition_dir::{self, replica_name};
+
+use crate::storage::ReplicaManager;
+use crate::storage::directories::directory::LogDirectory;
+
+/// The directories of removed replicas that still have the replica's name.
+pub(in crate::storage) type Unrenamed = BTreeMap<PathBuf, Mark>;
+
+/// The end of the new name of a directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::storage) enum Mark {
+    /// `-delete`: its files are removed.
+    Delete,
+    /// `-stray`: its files remain.
+    Stray,
+}
+
+impl LogDirectory {
+    /// Registers the directory of a removed replica whose rename has failed.
+    pub(in crate::storage) fn rename_later(&self, path: PathBuf, mark: Mark) {
+        lock(&self.unrenamed).insert(path, mark);
+    }
+
+    /// Whether the directory of a removed replica still has the name of this partition.
+    pub(in crate::storage) fn awaits_rename(&self, topic: &str, index: i32) -> bool {
+        let unrenamed = lock(&self.unrenamed);
+        !unrenamed.is_empty()
+            && !self.is_offline()
+            && unrenamed.contains_key(&self.path.join(replica_name(topic, index)))
+    }
+}
+
+impl ReplicaManager {
+    /// Whether any log directory [awaits the rename](LogDirectory::awaits_rename) of a partition.
+    pub(in crate::storage) fn awaits_rename(&self, topic: &str, index: i32) -> bool {
+        self.directories.iter().any(|directory| directory.awaits_rename(topic, index))
+    }
+
+    /// Repeats the failed renames. The caller holds the lock `making`.
+    pub(in crate::storage) fn retry_renames(&self) {
+        for directory in &self.directories {
+            let unrenamed = lock(&directory.unrenamed).clone();
+            for (path, mark) in unrenamed.iter().take_while(|_| !directory.is_offline()) {
+                // Without the flush, a power loss could restore the name beside a new replica.
+                match self.rename(path, *mark).and_then(|()| disk::sync_dir(&directory.path)) {
+                    Ok(()) => drop(lock(&directory.unrenamed).remove(path)),
+                    Err(error) => directory.fail(&error),
+                }
+            }
+        }
+    }
+
+    /// Succeeds if the directory does not exist.
+    fn rename(&self, path: &Path, mark: Mark) -> Result<(), DiskError> {
+        if !partition_dir::exists_with_exact_name(path)? {
+            return Ok(());
+        }
+        let renamed = match mark {
+            Mark::Delete => partition_dir::mark_deleted(path),
+            Mark::Stray => partition_dir::set_aside(path),
+        };
+        let renamed = match renamed {
+            Err(error) if error.is_not_found() => return Ok(()),
+            renamed => renamed?,
+        };
+        tracing::info!("Renamed {} to {}", path.display(), renamed.display());
+        if mark == Mark::Delete {
+            // Without `file.delete.delay.ms`, because the disk needs the space.
+            self.remove_later(renamed, Duration::ZERO);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,244 @@
+//! The scrub: a thread that verifies all segments of each log directory at an interval, and so
+//! finds damage in records that no client reads.
+//!
+//! The file `kraftig-scrub` in a log directory has the end of the last tour, and the last partition
+//! of an unfinished one. Kafka ignores it.
+//!
+//! ```text
+//! version: 0
+//! finished_ms: 1790000000000
+//! cursor: orders-3
+//! crc: (the CRC-32C of the lines above, in 8 hex digits)
+//! ```
+
+use std::path::PathBuf;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use kraftig_host::clock::Instant;
+use kraftig_host::sync::lock;
+use kraftig_host::thread::{self, JoinHandle};
+use kraftig_log::disk;
+use kraftig_log::partition_dir::replica_name;
+
+use crate::config::Config;
+use crate::storage::directories::brake::Brake;
+use crate::storage::partition::Partition;
+use crate::storage::{ReplicaManager, now_ms};
+
+const FILE: &str = "kraftig-scrub";
+/// Maximum delay before the first tour, and between two checks whether one is due.
+const CHECK_INTERVAL: Duration = Duration::from_mins(1);
+/// Minimum interval between two writes of the cursor.
+const CURSOR_INTERVAL: Duration = Duration::from_mins(1);
+
+/// The state of the scrub.
+#[derive(Debug)]
+pub(in crate::storage) struct Scrub {
+    /// The time between the end of a tour and the next one, or `None` if there are none.
+    interval: Option<Duration>,
+    brake: Arc<Brake>,
+    /// The progress in each log directory.
+    progress: Mutex<Vec<Progress>>,
+    thread: Mutex<Option<JoinHandle>>,
+}
+
+/// The content of the file.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Progress {
+    /// The end of the last tour, in milliseconds since 1970.
+    finished_ms: Option<i64>,
+    /// The name of the last partition that the current tour has verified.
+    cursor: Option<String>,
+}
+
+impl Progress {
+    fn text(&self) -> String {
+        let cursor = self.cursor.as_ref().map(|name| format!("cursor: {name}\n"));
+        let (finished_ms, cursor) = (self.finished_ms.unwrap_or(-1), cursor.unwrap_or_default());
+        let fields = format!("version: 0\nfinished_ms: {finished_ms}\n{cursor}");
+        format!("{fields}crc: {:08x}\n", crc_fast::crc32_iscsi(fields.as_bytes()))
+    }
+
+    /// Returns `None` if the file is damaged.
+    fn parse(bytes: &[u8]) -> Option<Self> {
+        let mut lines = std::str::from_utf8(bytes).ok()?.lines().skip(1);
+        let finished_ms: i64 = lines.next()?.strip_prefix("finished_ms: ")?.parse().ok()?;
+        let cursor = lines.next()?.strip_prefix("cursor: ").map(str::to_owned);
+        let progress = Self { finished_ms: (finished_ms >= 0).then_some(finished_ms), cursor };
+        (progress.text().as_bytes() == bytes).then_some(progress)
+    }
+
+    /// Returns the time until the next tour. If the clock was set back, it is due.
+    fn wait(&self, interval: Duration, now_ms: i64) -> Duration {
+        let finished_ms = self.finished_ms.filter(|_| self.cursor.is_none());
+        let age_ms = finished_ms.and_then(|at_ms| u64::try_from(now_ms - at_ms).ok());
+        age_ms.map_or(Duration::ZERO, |ms| interval.saturating_sub(Duration::from_millis(ms)))
+    }
+}
+
+impl Scrub {
+    pub(in crate::storage) fn new(config: &Config, directories: usize) -> Self {
+        let rate = u32::try_from(config.repair.scrub_bytes_per_second);
+        Self {
+            interval: config.repair.scrub_interval,
+            brake: Arc::new(Brake::new(rate.map_or(f64::MAX, f64::from))),
+            progress: Mutex::new(vec![Progress::default(); directories]),
+            thread: Mutex::default(),
+        }
+    }
+
+    /// Starts the thread, which ends with the manager.
+    pub(in crate::storage) fn start(&self, manager: &Arc<ReplicaManager>) {
+        let Some(interval) = self.interval else { return };
+        let builder = std::thread::Builder::new().name("scrub".to_owned());
+        let body = keep_scrubbing(Arc::downgrade(manager), self.brake.clone(), interval);
+        match thread::spawn(builder, body) {
+            Ok(thread) => *lock(&self.thread) = Some(thread),
+            Err(error) => tracing::warn!("Cannot start the thread of the scrub: {error}"),
+        }
+    }
+
+    /// Stops the thread and waits until it has ended.
+    pub(in crate::storage) fn stop(&self) {
+        self.brake.ends.set();
+        let thread = lock(&self.thread).take();
+        if let Some(thread) = thread {
+            thread.join();
+        }
+    }
+}
+
+/// The body of the thread.
+async fn keep_scrubbing(manager: Weak<ReplicaManager>, brake: Arc<Brake>, interval: Duration) {
+    let mut pause = interval;
+    while !brake.ends.wait(pause.clamp(Duration::from_millis(1), CHECK_INTERVAL)).await {
+        let Some(manager) = manager.upgrade() else { return };
+        pause = interval;
+        for index in 0..manager.directories.len() {
+            let wait = || lock(&manager.scrub.progress)[index].wait(interval, now_ms());
+            if wait().is_zero() && !manager.tour(index).await {
+                continue;
+            }
+            pause = pause.min(wait());
+        }
+    }
+}
+
+impl ReplicaManager {
+    /// Returns the online log directories, each with the end of its last tour in milliseconds since
+    /// 1970.
+    pub(crate) fn scrubs(&self) -> Vec<(PathBuf, Option<i64>)> {
+        let progress = lock(&self.scrub.progress);
+        let online = self.directories.iter().zip(&*progress).filter(|(it, _)| !it.is_offline());
+        online.map(|(directory, done)| (directory.absolute_path(), done.finished_ms)).collect()
+    }
+
+    /// Reads the files. A log directory without a valid one has never been scrubbed.
+    pub(in crate::storage) fn load_scrubs(&self) {
+        for (index, directory) in self.directories.iter().enumerate() {
+            if !directory.is_offline()
+                && let Ok(bytes) = disk::read(&directory.path.join(FILE))
+            {
+                lock(&self.scrub.progress)[index] = Progress::parse(&bytes).unwrap_or_default();
+            }
+        }
+    }
+
+    /// Verifies the partitions of a log directory that follow its cursor. Returns `false` if the
+    /// node stops, or if the directory is offline.
+    async fn tour(&self, index: usize) -> bool {
+        let directory = &self.directories[index];
+        let is_over = || self.scrub.brake.ends.is_set() || directory.is_offline();
+        if is_over() {
+            return false;
+        }
+        let mut progress = lock(&self.scrub.progress)[index].clone();
+        let mut stored_at = Instant::now();
+        for (name, partition) in self.to_scrub(index, progress.cursor.as_deref()) {
+            self.scrub_partition(&partition).await;
+            if is_over() {
+                return false;
+            }
+            if stored_at.elapsed() >= CURSOR_INTERVAL {
+                progress.cursor = Some(name);
+                self.store_progress(index, progress.clone());
+                stored_at = Instant::now();
+            }
+        }
+        self.store_progress(index, Progress { finished_ms: Some(now_ms()), cursor: None });
+        true
+    }
+
+    /// Returns the partitions with records whose names follow `cursor`, in the order of these.
+    fn to_scrub(&self, index: usize, cursor: Option<&str>) -> Vec<(String, Arc<Partition>)> {
+        let is_due = |partition: &Arc<Partition>| {
+            Arc::ptr_eq(&partition.directory, &self.directories[index]) && !partition.is_empty()
+        };
+        let here = self.partitions().into_iter().filter(is_due);
+        let mut named: Vec<_> = here.map(|it| (replica_name(&it.topic, it.index), it)).collect();
+        named.retain(|(name, _)| Some(name.as_str()) > cursor);
+        named.sort_unstable_by(|one, other| one.0.cmp(&other.0));
+        named
+    }
+
+    /// Verifies the segments that the log has now. It may grow faster than they are read.
+    async fn scrub_partition(&self, partition: &Partition) {
+        let (brake, counters) = (&self.scrub.brake, self.damage_counters());
+        let mut pace = |bytes: usize| {
+            counters.scrubbed_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+            brake.slow_down(bytes)
+        };
+        let end = partition.end_offset().unwrap_or_default();
+        let next = |from| partition.with_log(|log, _| log.segment_from(from)).flatten();
+        let mut from = 0;
+        while let Some(base) = next(from).filter(|base| *base < end && !brake.ends.is_set()) {
+            // A failure has been logged. The next tour repeats the segment.
+            let _ = partition.verify_segment(base, &mut pace);
+            from = base + 1;
+            brake.ends.let_others_run().await;
+        }
+    }
+
+    fn store_progress(&self, index: usize, progress: Progress) {
+        let directory = &self.directories[index];
+        if let Err(error) = disk::replace(&directory.path.join(FILE), progress.text().as_bytes()) {
+            directory.fail(&error);
+        }
+        lock(&self.scrub.progress)[index] = progress;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_change_of_the_file_is_detected() {
+        for (finished_ms, cursor) in
+            [(Some(17), None), (Some(17), Some("t-3")), (None, Some("t-3"))]
+        {
+            let progress = Progress { finished_ms, cursor: cursor.map(str::to_owned) };
+            let bytes = progress.text().into_bytes();
+            assert_eq!(Progress::parse(&bytes), Some(progress));
+            for index in 0..bytes.len() {
+                assert_eq!(Progress::parse(&bytes[..index]), None, "cut at {index}");
+                let mut flipped = bytes.clone();
+                flipped[index] ^= 1;
+                assert_eq!(Progress::parse(&flipped), None, "flipped at {index}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_tour_is_due_after_the_interval_or_if_it_is_unfinished() {
+        let interval = Duration::from_millis(100);
+        let finished = Progress { finished_ms: Some(1000), cursor: None };
+        let waits = [1030, 1100, 999].map(|now_ms| finished.wait(interval, now_ms).as_millis());
+        assert_eq!(waits, [70, 0, 0]);
+        let unfinished = Progress { cursor: Some("t-0".to_owned()), ..finished };
+        assert!(unfinished.wait(interval, 1030).is_zero());
+        assert!(Progress::default().wait(interval, 1030).is_zero());
+    }
+}
