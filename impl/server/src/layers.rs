@@ -1,4 +1,5 @@
 //! Checks that the top-level modules of this crate form layers: each uses only those before it.
+//! So do the folders of `storage`.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -8,14 +9,17 @@ const LAYERS: &str = "config loggers summary warnings trace threads net quorum c
                       broker tiering replication repair coordinator share telemetry api metrics \
                       documentation signals node dev";
 
-/// Returns the top-level modules that a file imports. `depth` is the depth of its own module below
-/// the root, and thus the number of `super::` that lead to the root.
-fn imported(source: &str, depth: usize) -> BTreeSet<&'static str> {
+/// The folders of `storage`, in the same way.
+const STORAGE: &str = "directories shared partition upkeep hosting";
+
+/// Returns the names that a file imports from the module `root`. `depth` is the depth of its own
+/// module below that one, and thus the number of `super::` that lead to it.
+fn imported(source: &str, root: &str, depth: usize) -> BTreeSet<String> {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     let code: String = source.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
     let from_parent = "super::".repeat(depth);
     let mut found = BTreeSet::new();
-    for root in ["crate::", &from_parent] {
+    for root in [root, &from_parent] {
         for (at, _) in code.match_indices(root) {
             if code[..at].ends_with(|c| is_word(c) || c == '$') {
                 continue;
@@ -32,7 +36,7 @@ fn imported(source: &str, depth: usize) -> BTreeSet<&'static str> {
                 }
                 if begins && is_word(c) {
                     let end = path[at..].find(|c| !is_word(c)).unwrap_or(path.len() - at);
-                    found.extend(LAYERS.split(' ').find(|layer| *layer == &path[at..at + end]));
+                    found.insert(path[at..at + end].to_owned());
                 }
                 begins = inside == 1 && (c == ',' || c == '{' || begins && c.is_whitespace());
                 if inside <= 0 {
@@ -68,7 +72,8 @@ fn modules_use_only_lower_layers() {
         if ["lib", "layers", "mutant"].contains(&from) {
             return;
         }
-        for to in imported(source, depth) {
+        let names = imported(source, "crate::", depth);
+        for to in LAYERS.split(' ').filter(|layer| names.contains(*layer)) {
             let starts_test_node = to == "dev" && file.contains("/tests/");
             assert!(
                 layer(to) <= layer(from) || starts_test_node,
@@ -81,12 +86,33 @@ fn modules_use_only_lower_layers() {
 }
 
 #[test]
+fn the_folders_of_storage_use_only_lower_ones() {
+    let storage = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/storage");
+    let mut imports = BTreeSet::new();
+    read(&storage, 0, &mut |path, depth, source| {
+        let file = path.strip_prefix(&storage).unwrap().to_str().unwrap();
+        if ["mod.rs", "known_bugs.txt"].contains(&file) || file.ends_with("/tests.rs") {
+            return;
+        }
+        let from = file.split('/').next().unwrap();
+        let own = STORAGE.split(' ').position(|layer| layer == from).expect(file);
+        // This also refuses what `storage` exports again, which may be of any layer.
+        for to in imported(source, "crate::storage::", depth) {
+            let is_lower = STORAGE.split(' ').take(own + 1).any(|layer| layer == to);
+            assert!(is_lower || to == "now_ms", "{file} uses {to}");
+            imports.insert(format!("{from} {to}"));
+        }
+    });
+    assert!(imports.contains("upkeep partition"), "{imports:#?}");
+}
+
+#[test]
 fn imports_are_found_as_they_are_written() {
-    let found = |source, depth| Vec::from_iter(imported(source, depth));
+    let found = |source, depth| Vec::from_iter(imported(source, "crate::", depth));
     assert_eq!(found("use crate::net::client::{Connection, quorum};", 2), ["net"]);
     assert_eq!(
         found("use crate::{Node, config::{Config, net},\n    quorum};", 2),
-        ["config", "quorum"]
+        ["Node", "config", "quorum"]
     );
     assert_eq!(found("let c = crate::config::of(x, net);", 2), ["config"]);
     assert_eq!(found("use kraftig_spec::quorum::State;\n// See crate::net.", 2), [""; 0]);

@@ -24,7 +24,7 @@ pub(crate) async fn assign(broker: Arc<Broker>) {
         let count = assignments.len();
         let left = send(&broker, &assignments).await;
         if left.is_empty() {
-            broker.replicas.confirm_assignments(&assignments);
+            broker.replicas.assignments().confirm(&assignments);
             retry = FIRST_RETRY;
             continue;
         }
@@ -34,7 +34,7 @@ pub(crate) async fn assign(broker: Arc<Broker>) {
                 left.len()
             );
         }
-        broker.replicas.put_back_assignments(left);
+        broker.replicas.assignments().put_back(left);
         tokio::time::sleep(retry).await;
         retry = (2 * retry).min(LAST_RETRY);
     }

@@ -44,7 +44,7 @@ pub(crate) fn describe_damage(
         damaged_partitions,
         partitions,
         set_aside: replicas.set_aside().into_iter().take(limit).map(set_aside).collect(),
-        scrubs: replicas.scrubs().into_iter().map(scrub).collect(),
+        scrubs: replicas.scrub.tours().into_iter().map(scrub).collect(),
         ..DescribeDamageResponse::default()
     }
 }

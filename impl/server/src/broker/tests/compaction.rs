@@ -62,9 +62,12 @@ async fn the_dirtiest_log_comes_first() {
     assert!(offsets(&node, 0).await.into_iter().eq(0..24));
     let file = node.directory.path().join("cleaner-offset-checkpoint");
     let checkpoint = || std::fs::read_to_string(&file).unwrap();
-    assert!(node.replicas.compact_dirtiest().await);
-    assert!(node.replicas.compact_dirtiest().await);
-    assert!(!node.replicas.compact_dirtiest().await, "nothing is dirty any more");
+    assert!(node.replicas.cleaner.compact_dirtiest(&*node.replicas).await);
+    assert!(node.replicas.cleaner.compact_dirtiest(&*node.replicas).await);
+    assert!(
+        !node.replicas.cleaner.compact_dirtiest(&*node.replicas).await,
+        "nothing is dirty any more"
+    );
     let text = checkpoint();
     let lines: Vec<_> = text.lines().collect();
     assert_eq!((lines.len(), lines[2], lines[3]), (4, "t 0 21", "t 1 21"));
@@ -77,7 +80,7 @@ async fn the_dirtiest_log_comes_first() {
     node.produce_to(0, keyed("a", &"long".repeat(40))).await;
     node.produce_to(0, keyed("a", &"long".repeat(40))).await;
     node.produce_to(0, keyed("a", "short")).await;
-    assert!(node.replicas.compact_dirtiest().await);
+    assert!(node.replicas.cleaner.compact_dirtiest(&*node.replicas).await);
     assert!(checkpoint().starts_with("0\n2\nt 0 21\nt 1 4"), "{}", checkpoint());
 
     // The compaction offsets are preserved by a restart, and removed with the topic.
@@ -100,7 +103,7 @@ async fn a_crash_during_a_compaction_does_not_make_its_gaps_holes() {
     }
     let node = node.after_stop();
     fill(&node, 0).await;
-    assert!(node.replicas.compact_dirtiest().await);
+    assert!(node.replicas.cleaner.compact_dirtiest(&*node.replicas).await);
     // The crash comes before these files are written.
     std::fs::remove_file(node.directory.path().join("cleaner-offset-checkpoint")).unwrap();
     let _ = std::fs::remove_file(node.directory.path().join("t-0").join(kraftig_log::MANIFEST));
@@ -120,7 +123,7 @@ async fn a_damaged_log_does_not_delay_other_compactions() {
     std::fs::write(&log, bytes).unwrap();
     let mut compacted = Vec::new();
     for _ in 0..3 {
-        compacted.push(node.replicas.compact_dirtiest().await);
+        compacted.push(node.replicas.cleaner.compact_dirtiest(&*node.replicas).await);
     }
     assert_eq!(compacted.iter().filter(|done| **done).count(), 1, "{compacted:?}");
     assert!(offsets(&node, 1).await.into_iter().eq(18..24));
@@ -133,12 +136,15 @@ async fn a_lack_of_disk_space_does_not_delay_other_compactions() {
     let node = node();
     fill(&node, 0).await;
     fill(&node, 1).await;
-    let due = node.replicas.take_dirtiest().unwrap();
+    let due = node.replicas.cleaner.take_dirtiest(&*node.replicas).unwrap();
     let source = std::io::ErrorKind::StorageFull.into();
     let error = DiskError { action: "write", path: node.directory.path().to_owned(), source };
-    assert!(!node.replicas.put_back(&due, Err(error.into())));
-    assert!(node.replicas.compact_dirtiest().await, "the other one");
-    assert!(!node.replicas.compact_dirtiest().await, "there may be room later");
+    assert!(!node.replicas.cleaner.put_back(&due, Err(error.into())));
+    assert!(node.replicas.cleaner.compact_dirtiest(&*node.replicas).await, "the other one");
+    assert!(
+        !node.replicas.cleaner.compact_dirtiest(&*node.replicas).await,
+        "there may be room later"
+    );
     assert!(node.replicas.directories.iter().all(|directory| !directory.is_offline()));
 }
 
@@ -162,12 +168,15 @@ async fn threads_compact_until_the_stop() {
 async fn compaction_ends_with_the_policy() {
     let mut node = node();
     fill(&node, 0).await;
-    let due = node.replicas.take_dirtiest().unwrap();
-    let begun = node.replicas.begin(&due).unwrap();
+    let due = node.replicas.cleaner.take_dirtiest(&*node.replicas).unwrap();
+    let begun = node.replicas.cleaner.begin(&due).unwrap();
     node.config("t", &[("cleanup.policy", "delete")]);
-    let result = node.replicas.compact(&due, begun).await;
+    let result = node.replicas.cleaner.compact(&due, begun).await;
     assert!(matches!(result, Err(CompactionError::Ended)), "{result:?}");
-    assert!(!node.replicas.put_back(&due, result) && !node.replicas.compact_dirtiest().await);
+    assert!(
+        !node.replicas.cleaner.put_back(&due, result)
+            && !node.replicas.cleaner.compact_dirtiest(&*node.replicas).await
+    );
     assert!(offsets(&node, 0).await.into_iter().eq(0..24));
 }
 
@@ -175,12 +184,12 @@ async fn compaction_ends_with_the_policy() {
 async fn the_records_after_a_restart_of_the_log_do_not_count_as_compacted() {
     let node = node();
     fill(&node, 0).await;
-    let due = node.replicas.take_dirtiest().unwrap();
-    let (size, mut compaction) = node.replicas.begin(&due).unwrap();
+    let due = node.replicas.cleaner.take_dirtiest(&*node.replicas).unwrap();
+    let (size, mut compaction) = node.replicas.cleaner.begin(&due).unwrap();
     while compaction.next_segment(&mut |_| true).unwrap().is_some() {}
     let partition = node.replicas.find(TopicRef::Name("t"), 0).unwrap();
-    partition.with_log(|log, _| log.restart_at(0, now_ms())).unwrap().unwrap();
-    let result = node.replicas.compact(&due, (size, compaction)).await;
+    partition.change_built_log(|log, _| log.restart_at(0, now_ms())).unwrap().unwrap();
+    let result = node.replicas.cleaner.compact(&due, (size, compaction)).await;
     assert!(matches!(result, Err(CompactionError::Ended)), "{result:?}");
     assert!(!node.directory.path().join("cleaner-offset-checkpoint").exists());
 }
@@ -191,8 +200,8 @@ async fn a_topic_may_be_deleted_while_it_is_compacted() {
     for deleted_at in 0.. {
         let mut node = node();
         fill(&node, 0).await;
-        let due = node.replicas.take_dirtiest().unwrap();
-        let (_, mut compaction) = node.replicas.begin(&due).unwrap();
+        let due = node.replicas.cleaner.take_dirtiest(&*node.replicas).unwrap();
+        let (_, mut compaction) = node.replicas.cleaner.begin(&due).unwrap();
         let mut calls = 0;
         let mut pace = |_| {
             if calls == deleted_at {
@@ -208,8 +217,8 @@ async fn a_topic_may_be_deleted_while_it_is_compacted() {
             }
         };
         failed += usize::from(matches!(result, Err(CompactionError::Log(_))));
-        node.replicas.put_back(&due, result);
-        assert_eq!(node.replicas.uncleanable(), 0, "deleted at {deleted_at}");
+        node.replicas.cleaner.put_back(&due, result);
+        assert_eq!(node.replicas.cleaner.uncleanable(), 0, "deleted at {deleted_at}");
         if calls <= deleted_at {
             break;
         }
@@ -222,7 +231,7 @@ async fn compaction_is_not_repeated_immediately_if_its_checkpoint_fails() {
     let node = node();
     fill(&node, 0).await;
     std::fs::create_dir(node.directory.path().join("cleaner-offset-checkpoint.tmp")).unwrap();
-    assert!(!node.replicas.compact_dirtiest().await);
+    assert!(!node.replicas.cleaner.compact_dirtiest(&*node.replicas).await);
 }
 
 #[tokio::test]
@@ -256,11 +265,12 @@ fn the_number_of_threads_follows_the_configuration() {
     let config = Config::from_properties(replicas.settings.static_config.clone()).unwrap();
     let change = |threads| {
         let config = CleanerConfig { threads, backoff_ms: 1, ..config.cleaner.clone() };
-        cleaner.change(replicas, &config);
+        cleaner.change(&config);
     };
     change(2);
     assert_eq!(cleaner.count(), 0, "they are not started yet");
-    cleaner.start(replicas);
+    let partitions = Arc::downgrade(replicas);
+    cleaner.start(partitions);
     for threads in [2, 1, 3] {
         change(threads);
         while cleaner.count() != threads {
@@ -294,9 +304,9 @@ async fn decompressed_records_are_limited() {
     assert_eq!(node.produce("t", large()).await.error_code, 0, "not compressed");
     assert_eq!(node.list(7, 0, -1).0, invalid);
     fill(&node, 0).await;
-    assert!(!node.replicas.compact_dirtiest().await);
-    assert_eq!(node.replicas.uncleanable(), 1);
-    assert!(node.replicas.take_dirtiest().is_none());
+    assert!(!node.replicas.cleaner.compact_dirtiest(&*node.replicas).await);
+    assert_eq!(node.replicas.cleaner.uncleanable(), 1);
+    assert!(node.replicas.cleaner.take_dirtiest(&*node.replicas).is_none());
     assert_eq!(node.replicas.cleaner.figures().uncleanable, 1);
     assert_eq!(offsets(&node, 0).await.len(), 26);
 }

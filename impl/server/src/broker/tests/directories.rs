@@ -77,16 +77,16 @@ async fn missing_assignments_are_reported_to_the_controller() {
     assert_eq!(reported, [(1, places(&replicas, "t", 3)[1].unwrap())]);
     // An assignment that the controller has not accepted is sent again, unless the partition was
     // deleted.
-    replicas.put_back_assignments(assignments.clone());
+    replicas.assignments().put_back(assignments.clone());
     assert_eq!(soon(replicas.next_assignments(10)).await, assignments);
     // This also applies after the directory has failed: the controller needs the assignment to
     // elect another leader.
-    replicas.put_back_assignments(assignments.clone());
+    replicas.assignments().put_back(assignments.clone());
     let failed = IDS.iter().position(|id| *id == assignments[0].directory).unwrap();
     let path = log_dir(root.path(), failed);
     replicas.fail(&DiskError { action: "write", path, source: std::io::Error::other("broken") });
     assert_eq!(soon(replicas.next_assignments(10)).await, assignments);
-    replicas.put_back_assignments(assignments);
+    replicas.assignments().put_back(assignments);
     let before = image.clone();
     remove(&mut image, "t");
     replicas.apply(&before, &image);

@@ -228,7 +228,7 @@ async fn a_shared_flush_covers_each_request_of_its_group() {
         ProduceRequest { acks: 1, topic_data: vec![topic], ..Default::default() }
     };
     let group = node.append_all(8, (0..3).map(request).collect()).await;
-    partition.with_log(|log, _| log.flushed(&earlier, now_ms())).unwrap();
+    partition.change_built_log(|log, _| Ok(log.flushed(&earlier, now_ms()))).unwrap().unwrap();
     for (end, mut produce) in (1_i64..).zip(group) {
         assert!(produce.is_pending(), "the request that ends at {end}");
         produce.wait(&node.replicas, node.leaders(), kraftig_host::clock::Instant::now()).await;

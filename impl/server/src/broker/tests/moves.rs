@@ -100,7 +100,7 @@ async fn a_replica_switches_once_the_metadata_has_its_target() {
     copy_all(&node);
     assert_eq!((reported(&node).await, partition(&node).directory.id), (IDS[1], IDS[0]));
     // The copy follows a truncation and a deletion.
-    partition(&node).with_log(|log, _| log.truncate_to(10, now_ms()).unwrap());
+    partition(&node).change_built_log(|log, _| log.truncate_to(10, now_ms())).unwrap().unwrap();
     node.append_to_log(batch(3));
     partition(&node).delete_before(8, now_ms()).unwrap();
     let before = content(&node);
@@ -289,23 +289,23 @@ async fn a_move_delays_compactions_and_does_not_end_them() {
         }
         partition(&node).flush(now_ms()).unwrap();
         move_to(&node, &disk, 1).unwrap();
-        assert!(node.replicas.take_dirtiest().is_none());
+        assert!(node.replicas.cleaner.take_dirtiest(&*node.replicas).is_none());
         move_to(&node, &disk, 0).unwrap();
 
-        let due = node.replicas.take_dirtiest().unwrap();
-        let begun = node.replicas.begin(&due).unwrap();
+        let due = node.replicas.cleaner.take_dirtiest(&*node.replicas).unwrap();
+        let begun = node.replicas.cleaner.begin(&due).unwrap();
         move_to(&node, &disk, 1).unwrap();
         assign(&mut node, IDS[1]);
         copy_all(&node);
-        assert!(matches!(node.replicas.begin(&due), Err(CompactionError::Ended)));
-        let mut result = node.replicas.compact(&due, begun).await;
+        assert!(matches!(node.replicas.cleaner.begin(&due), Err(CompactionError::Ended)));
+        let mut result = node.replicas.cleaner.compact(&due, begun).await;
         if is_broken {
             let (path, source) = (disk.path().join("0"), std::io::Error::other("broken"));
             result = Err(DiskError { action: "read", path, source }.into());
         }
-        assert!(!node.replicas.put_back(&due, result));
+        assert!(!node.replicas.cleaner.put_back(&due, result));
         assert_eq!(node.replicas.directories[0].is_offline(), is_broken);
-        assert!(node.replicas.compact_dirtiest().await);
+        assert!(node.replicas.cleaner.compact_dirtiest(&*node.replicas).await);
     }
 }
 

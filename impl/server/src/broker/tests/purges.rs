@@ -22,7 +22,7 @@ async fn compact(node: &Node) {
     for _ in 0..6 {
         write(node, "filler", Some("value")).await;
     }
-    assert!(node.replicas.compact_dirtiest().await);
+    assert!(node.replicas.cleaner.compact_dirtiest(&*node.replicas).await);
 }
 
 /// Returns the end and the count of the purges that the leader announces to a follower.

@@ -19,7 +19,7 @@ pub(super) fn write(replicas: &ReplicaManager, page: &mut Page<'_>) {
         .sample(&[], replicas.set_aside().iter().map(|(_, bytes)| bytes).sum::<u64>());
     page.metric("kraftig_log_scrub_age_seconds", "Time since a log directory was last scrubbed");
     let now_ms = now_ms();
-    for (directory, finished_ms) in replicas.scrubs() {
+    for (directory, finished_ms) in replicas.scrub.tours() {
         if let Some(finished_ms) = finished_ms {
             let age_ms = now_ms.saturating_sub(finished_ms).max(0);
             page.sample(&[("directory", &directory.display())], age_ms / 1000);

@@ -138,7 +138,7 @@ async fn a_start_that_was_raised_otherwise_is_stored_and_then_reported() {
         Next::Fetch { position, .. } => position.log_start,
         other => panic!("{other:?}"),
     };
-    partition.with_log(|log, _| log.advance_start_to(1, now_ms())).unwrap().unwrap();
+    partition.change_built_log(|log, _| log.advance_start_to(1, now_ms())).unwrap().unwrap();
     assert_eq!((partition.has_unstored_start(), reported()), (true, 0));
 
     let lanes = Arc::new(Lanes::default());

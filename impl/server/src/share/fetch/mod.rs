@@ -51,7 +51,7 @@ async fn fetch(
     if is_renew_ack {
         limits.check_renewal()?;
     }
-    let broker_max = client.broker.replicas.fetch_max_bytes().try_into().unwrap_or(i32::MAX);
+    let broker_max = client.broker.replicas.fetch_limits.max_bytes.try_into().unwrap_or(i32::MAX);
     let mut limits = limits.within(max_bytes.min(broker_max));
     let (mode, epoch) = (Mode::try_from(request.share_acquire_mode)?, request.share_session_epoch);
     let mut fetch = session_fetch(&key, &request);

@@ -1,6 +1,8 @@
 //! A log directory: its state, and the limits of threads that wait for its disk.
 
+use std::collections::BTreeMap;
 use std::error::Error;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -11,6 +13,7 @@ use kraftig_host::sync::lock;
 use kraftig_log::LogError;
 use kraftig_log::checkpoint::CheckpointError;
 use kraftig_log::disk::DiskError;
+use kraftig_log::partition_dir::replica_name;
 use kraftig_spec::types::DirectoryId;
 use kraftig_wire::ErrorCode;
 use rustix::io::Errno;
@@ -18,7 +21,6 @@ use tokio::sync::{Notify, Semaphore};
 
 use super::checkpoints;
 use super::write_back::WriteBackThread;
-use crate::storage::hosting::renames::Unrenamed;
 use crate::threads::{self, VERIFYING_THREADS, disk_threads};
 
 /// A log directory of this node.
@@ -29,6 +31,11 @@ pub(crate) struct LogDirectory {
     /// Whether a write or flush has failed. The state of the disk is unknown then, so nothing in
     /// the directory is used any more.
     offline: AtomicBool,
+    /// Whether the last node that used it shut down cleanly.
+    pub(in crate::storage) was_clean: bool,
+    /// Whether a replica is not recovered after a crash, or may lack records for another reason.
+    /// The shutdown then does not count as clean.
+    is_in_doubt: AtomicBool,
     /// Whether `cordoned.log.dirs` contains it.
     pub(in crate::storage) cordoned: AtomicBool,
     /// The number of moves that have reported this directory and have not switched to it. Cancelled
@@ -48,11 +55,20 @@ pub(crate) struct LogDirectory {
     pub(in crate::storage) verifications: Semaphore,
     pub(in crate::storage) write_back: WriteBackThread,
     /// The checkpoint files.
-    pub(in crate::storage) checkpoints: Mutex<checkpoints::Files>,
+    pub(super) checkpoints: Mutex<checkpoints::Files>,
     /// Limits the threads that write a checkpoint on behalf of requests.
     pub(in crate::storage) checkpoint_writers: Semaphore,
-    /// The renames to retry.
-    pub(in crate::storage) unrenamed: Mutex<Unrenamed>,
+    /// The directories of removed replicas that still have the replica's name.
+    pub(in crate::storage) unrenamed: Mutex<BTreeMap<PathBuf, Mark>>,
+}
+
+/// The end of the new name of a directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::storage) enum Mark {
+    /// `-delete`: its files are removed.
+    Delete,
+    /// `-stray`: its files remain.
+    Stray,
 }
 
 /// Minimum interval between warnings about a lack of file descriptors or disk space, which affects
@@ -67,6 +83,8 @@ impl LogDirectory {
             path: path.into(),
             id,
             offline: AtomicBool::new(false),
+            was_clean: false,
+            is_in_doubt: AtomicBool::new(false),
             cordoned: AtomicBool::new(false),
             awaited: AtomicUsize::new(0),
             failed: AtomicBool::new(false),
@@ -114,6 +132,14 @@ impl LogDirectory {
         threads::try_on_disk(&self.requests, work).ok_or(ErrorCode::KAFKA_STORAGE_ERROR)
     }
 
+    pub(in crate::storage) fn set_in_doubt(&self, is_in_doubt: bool) {
+        self.is_in_doubt.store(is_in_doubt, Ordering::Release);
+    }
+
+    pub(in crate::storage) fn is_in_doubt(&self) -> bool {
+        self.is_in_doubt.load(Ordering::Acquire)
+    }
+
     /// Returns whether an operation has failed since the last call.
     pub(crate) fn take_failed(&self) -> bool {
         self.failed.swap(false, Ordering::AcqRel)
@@ -140,12 +166,46 @@ impl LogDirectory {
         self.take_offline(error);
     }
 
+    /// Registers the directory of a removed replica whose rename has failed.
+    pub(in crate::storage) fn rename_later(&self, path: PathBuf, mark: Mark) {
+        lock(&self.unrenamed).insert(path, mark);
+    }
+
+    /// Whether the directory of a removed replica still has the name of this partition.
+    pub(in crate::storage) fn awaits_rename(&self, topic: &str, index: i32) -> bool {
+        let unrenamed = lock(&self.unrenamed);
+        !unrenamed.is_empty()
+            && !self.is_offline()
+            && unrenamed.contains_key(&self.path.join(replica_name(topic, index)))
+    }
+
     /// Takes the directory offline, whatever the error is.
     pub(in crate::storage) fn take_offline(&self, error: &dyn Error) {
         tracing::error!("Log directory {} is offline: {error}", self.path.display());
         self.offline.store(true, Ordering::Release);
         self.gone.notify_waiters();
     }
+}
+
+/// Whether an error concerns only the files that it names. Other errors mean a disk failure or a
+/// lack of resources.
+pub(in crate::storage) fn concerns_only_files(error: &LogError) -> bool {
+    let (LogError::Disk(disk) | LogError::Checkpoint(CheckpointError::Disk(disk))) = error else {
+        return true;
+    };
+    matches!(
+        disk.source.kind(),
+        ErrorKind::NotFound
+            | ErrorKind::NotADirectory
+            | ErrorKind::IsADirectory
+            | ErrorKind::AlreadyExists
+            | ErrorKind::DirectoryNotEmpty
+            | ErrorKind::CrossesDevices
+            | ErrorKind::PermissionDenied
+            | ErrorKind::InvalidData
+            | ErrorKind::InvalidInput
+            | ErrorKind::UnexpectedEof
+    )
 }
 
 pub(in crate::storage) fn is_out_of_descriptors(error: &(dyn Error + 'static)) -> bool {

@@ -1,9 +1,94 @@
 //! The log directories and their own files. Nothing here knows a partition.
 
-pub(super) mod brake;
-pub(super) mod checkpoints;
-pub(super) mod directory;
-pub(super) mod location;
-pub(super) mod observe;
+mod brake;
+mod checkpoints;
+mod directory;
+mod location;
+mod observe;
+mod removals;
 pub(super) mod stored_offsets;
-pub(super) mod write_back;
+mod write_back;
+
+use std::ops::Deref;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use kraftig_spec::types::DirectoryId;
+use tokio::sync::Notify;
+use tokio::sync::futures::Notified;
+
+use crate::config::Config;
+
+pub(super) use brake::Brake;
+pub(super) use checkpoints::{ALL_UNUSED, Entries, Kind, Name, Names, Offsets};
+pub(super) use directory::{LogDirectory, Mark, concerns_only_files, is_out_of_descriptors};
+pub(super) use location::Location;
+pub(super) use removals::Removals;
+
+/// A log directory of this node. If it is readable, it is formatted and locked.
+#[derive(Clone, Debug)]
+pub struct LogDir {
+    /// The path.
+    pub path: PathBuf,
+    /// Its `directory.id`, or `None` if the directory is unreadable.
+    pub id: Option<DirectoryId>,
+    /// Whether the last node that used it shut down cleanly, as shown by `.kafka_cleanshutdown`.
+    pub clean: bool,
+}
+
+/// The log directories of this node, in the order of `log.dirs`.
+#[derive(Debug)]
+pub(crate) struct Directories {
+    all: Arc<Vec<Arc<LogDirectory>>>,
+    /// Notified when a directory goes offline.
+    gone: Arc<Notify>,
+    /// Whether a checkpoint may still have entries of deleted partitions.
+    has_stale_entries: AtomicBool,
+}
+
+impl Directories {
+    pub(super) fn new(directories: &[LogDir]) -> Self {
+        let gone = Arc::new(Notify::new());
+        let all = directories.iter().map(|dir| {
+            let mut directory = match dir.id {
+                Some(id) => LogDirectory::new(&dir.path, id, gone.clone(), directories.len()),
+                None => LogDirectory::unreadable(&dir.path, gone.clone()),
+            };
+            directory.was_clean = dir.clean;
+            directory.set_in_doubt(!dir.clean);
+            Arc::new(directory)
+        });
+        Self { all: Arc::new(all.collect()), gone, has_stale_entries: AtomicBool::new(false) }
+    }
+
+    /// Returns an offline directory for the unusable replica at `path`.
+    pub(super) fn placeholder(&self, path: &Path) -> Arc<LogDirectory> {
+        Arc::new(LogDirectory::unreadable(path, self.gone.clone()))
+    }
+
+    /// Completes when a directory goes offline after the future was created.
+    pub(super) fn next_failure(&self) -> Notified<'_> {
+        self.gone.notified()
+    }
+
+    /// Applies `cordoned.log.dirs`.
+    pub(super) fn cordon(&self, config: &Config) {
+        let cordoned = config.cordoned_log_dirs();
+        let cordoned: Vec<_> =
+            cordoned.iter().filter_map(|it| std::path::absolute(it).ok()).collect();
+        for directory in self.iter() {
+            directory
+                .cordoned
+                .store(cordoned.contains(&directory.absolute_path()), Ordering::Relaxed);
+        }
+    }
+}
+
+impl Deref for Directories {
+    type Target = [Arc<LogDirectory>];
+
+    fn deref(&self) -> &Self::Target {
+        &self.all
+    }
+}

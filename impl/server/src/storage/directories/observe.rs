@@ -13,7 +13,7 @@ use crate::trace::BrokerTrace;
 
 /// Traces a write of `entries` to the file at `path`. `before` has its previous entries, unless
 /// they are unknown or the write has failed.
-pub(in crate::storage) fn trace_checkpoint(
+pub(super) fn trace_checkpoint(
     trace: &BrokerTrace,
     directory: DirectoryId,
     path: &Path,

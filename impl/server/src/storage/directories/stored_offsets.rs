@@ -6,8 +6,7 @@ use kraftig_host::hash::HashMap;
 use kraftig_log::LogError;
 use kraftig_log::checkpoint::{self, CLEANER, LOG_START, RECOVERY_POINT, REPLICATION};
 
-use super::directory::LogDirectory;
-use crate::storage::hosting::recovery::concerns_only_files;
+use super::directory::{LogDirectory, concerns_only_files};
 use crate::summary::Summary;
 
 /// The files with an offset for each partition.

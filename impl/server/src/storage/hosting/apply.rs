@@ -17,9 +17,9 @@ use kraftig_spec::types::{DirectoryId, TopicId};
 use super::creation::New;
 use super::found::{FoundIn, mark_spare_duplicates};
 use super::roles::RoleChanges;
+use super::{HostedTopic, ReplicaManager};
 use crate::storage::partition::{self, Partition};
-use crate::storage::shared::topic_config::TopicConfig;
-use crate::storage::{HostedTopic, ReplicaManager};
+use crate::storage::shared::TopicConfig;
 
 type TopicChange<'a> = DiffItem<'a, 'a, TopicId, Arc<Topic>>;
 
@@ -56,7 +56,7 @@ impl ReplicaManager {
         if self.closed.load(Ordering::Acquire) {
             return;
         }
-        let mut found = lock(&self.found).take();
+        let mut found = self.startup.take_found();
         let is_first = found.is_some();
         if let Some(found) = &mut found {
             mark_spare_duplicates(found, new, self.node_id);
@@ -79,11 +79,11 @@ impl ReplicaManager {
         let leftovers = self.take_leftovers(&mut found);
         let strays = self.set_aside_unknown(found, new);
         self.forget_strays(&strays, &to_make);
-        let may_create = self.stale_entries.forget(&self.directories, gone);
+        let may_create = self.directories.forget_entries(gone);
         self.settle_strays(new, &mut to_make, !may_create);
         self.place(&mut to_make, is_first, &new_unused);
         let made = self.make(to_make, may_create);
-        self.assignments.supported.store(new.has_directory_assignment(), Ordering::Relaxed);
+        self.assignments().supported.store(new.has_directory_assignment(), Ordering::Relaxed);
         let assignments = if new.has_directory_assignment() {
             self.assignments_of(new, &made)
         } else {
@@ -97,7 +97,7 @@ impl ReplicaManager {
         });
         self.publish(topics, &made, |topic| self.topic_config(new, topic, &defaults));
         // Only for partitions that are visible to requests.
-        self.assignments.extend(assignments);
+        self.assignments().extend(assignments);
         for key in follow {
             self.cluster.to_follow.add(key);
         }

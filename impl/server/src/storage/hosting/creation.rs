@@ -10,33 +10,32 @@ use kraftig_spec::controller::{self, Topic};
 use kraftig_spec::types::TopicId;
 
 use super::found::Unusable;
-use super::recovery;
 use super::strays::Stray;
-use crate::storage::directories::directory::LogDirectory;
-use crate::storage::directories::location::Location;
+use super::{ReplicaManager, cores, in_parallel};
+use crate::storage::directories::{Location, LogDirectory, concerns_only_files};
+use crate::storage::now_ms;
 use crate::storage::partition::{self, LazyLog, Partition};
-use crate::storage::shared::topic_config::TopicConfig;
-use crate::storage::{ReplicaManager, cores, in_parallel, now_ms};
+use crate::storage::shared::TopicConfig;
 
 /// A partition to create.
-pub(in crate::storage) struct New<'a> {
-    pub(in crate::storage) topic: &'a Arc<Topic>,
-    pub(in crate::storage) index: i32,
-    pub(in crate::storage) partition: &'a controller::Partition,
-    pub(in crate::storage) config: Arc<TopicConfig>,
+pub(super) struct New<'a> {
+    pub(super) topic: &'a Arc<Topic>,
+    pub(super) index: i32,
+    pub(super) partition: &'a controller::Partition,
+    pub(super) config: Arc<TopicConfig>,
     /// Its log directory. `None` if it was not found on the disk.
-    pub(in crate::storage) directory: Option<Arc<LogDirectory>>,
-    pub(in crate::storage) log: Option<Box<Log>>,
-    pub(in crate::storage) high_watermark: i64,
+    pub(super) directory: Option<Arc<LogDirectory>>,
+    pub(super) log: Option<Box<Log>>,
+    pub(super) high_watermark: i64,
     /// The stray directories that have its records, if it was not found under its own name.
-    pub(in crate::storage) strays: Vec<Stray>,
+    pub(super) strays: Vec<Stray>,
     /// See [`ReplicaManager::mark_emptied`].
-    pub(in crate::storage) is_emptied: bool,
+    pub(super) is_emptied: bool,
 }
 
 impl<'a> New<'a> {
     /// Returns a partition without a log on the disk.
-    pub(in crate::storage) fn empty(
+    pub(super) fn empty(
         topic: &'a Arc<Topic>,
         index: i32,
         partition: &'a controller::Partition,
@@ -51,28 +50,24 @@ impl<'a> New<'a> {
 impl ReplicaManager {
     /// Creates partitions in their log directories. Those whose log cannot be created yet are
     /// retried later.
-    pub(in crate::storage) fn make(
-        &self,
-        to_make: Vec<New<'_>>,
-        may_create: bool,
-    ) -> Vec<Arc<Partition>> {
+    pub(super) fn make(&self, to_make: Vec<New<'_>>, may_create: bool) -> Vec<Arc<Partition>> {
         let now = now_ms();
         let to_make: Vec<_> = to_make.into_iter().map(Mutex::new).collect();
         let made = in_parallel(&to_make, cores(), |new| {
             let mut new = lock(new);
             let mut directory = new.directory.take().unwrap_or_else(|| self.directories[0].clone());
-            let mut log = new.log.take().map(LazyLog::opened);
-            let mut is_made = true;
-            if let Some(LazyLog::Built { log, .. }) = &mut log {
-                log.set_config(new.config.log.clone());
-                if let Err(e) = adopt(log, new.topic.id, now) {
+            let (mut log, mut is_made) = (None, true);
+            if let Some(mut opened) = new.log.take() {
+                opened.set_config(new.config.log.clone());
+                if let Err(e) = adopt(&mut opened, new.topic.id, now) {
                     directory.fail(&e);
                 }
                 if new.partition.replicas == [self.node_id]
-                    && let Err(e) = self.skip_lost_end(log, now)
+                    && let Err(e) = self.skip_lost_end(&mut opened, now)
                 {
                     directory.fail(&e);
                 }
+                log = Some(LazyLog::from(*opened));
             } else if !directory.is_offline() {
                 let path = directory.path.join(replica_name(&new.topic.name, new.index));
                 // A follower gets leader epochs from the records.
@@ -82,7 +77,7 @@ impl ReplicaManager {
                 let may_create = may_create && !self.awaits_rename(&new.topic.name, new.index);
                 match may_create.then(create) {
                     Some(Ok(created)) => log = Some(created),
-                    Some(Err(error)) if recovery::concerns_only_files(&error) => {
+                    Some(Err(error)) if concerns_only_files(&error) => {
                         let why = Unusable::Unopened { path: path.clone(), error };
                         directory = self.unusable(new.topic, new.index, &path, &why);
                     }
@@ -97,7 +92,7 @@ impl ReplicaManager {
             let partition = Partition::new(
                 new.topic,
                 new.index,
-                Location::new(&self.candidates, directory),
+                Location::new(&self.directories, directory),
                 log,
                 new.config.clone(),
                 new.high_watermark,
@@ -129,7 +124,7 @@ impl ReplicaManager {
         if uncreated.is_empty() {
             return;
         }
-        let may_create = self.stale_entries.forget(&self.directories, []);
+        let may_create = self.directories.forget_entries([]);
         let now = now_ms();
         for partition in uncreated {
             let wanted = self
@@ -167,7 +162,7 @@ fn create(partition: &Partition, now: i64) -> bool {
             true
         }
         Err(e) => {
-            if recovery::concerns_only_files(&e) {
+            if concerns_only_files(&e) {
                 tracing::debug!("{}-{}: {e}", partition.topic, partition.index);
             } else {
                 partition.directory.fail(&e);

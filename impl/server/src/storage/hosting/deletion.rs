@@ -1,23 +1,21 @@
-//! Deletes partitions, and removes their files after a delay.
+//! Deletes partitions. Their files are removed after a delay.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use kraftig_host::clock::Instant;
-use kraftig_host::sync::{lock, write_lock};
-use kraftig_log::{Log, disk, partition_dir};
+use kraftig_host::sync::write_lock;
+use kraftig_log::{Log, partition_dir};
 use kraftig_spec::controller::Topic;
 
+use super::ReplicaManager;
 use super::recovery::holds_replica;
-use super::renames::Mark;
-use crate::storage::ReplicaManager;
-use crate::storage::directories::directory::LogDirectory;
+use crate::storage::directories::{LogDirectory, Mark};
 use crate::storage::partition::Partition;
 
 impl ReplicaManager {
     /// Deletes this node's partitions of a topic, and adds their names to `gone`.
-    pub(in crate::storage) fn delete(&self, topic: &Topic, gone: &mut Vec<(Arc<str>, i32)>) {
+    pub(super) fn delete(&self, topic: &Topic, gone: &mut Vec<(Arc<str>, i32)>) {
         let hosted = {
             let mut topics = write_lock(&self.topics);
             if topics.ids.get(&topic.name) == Some(&topic.id) {
@@ -30,7 +28,7 @@ impl ReplicaManager {
 
     /// Deletes the partitions of a topic that were reassigned to other nodes, and adds their names
     /// to `gone`.
-    pub(in crate::storage) fn delete_reassigned(
+    pub(super) fn delete_reassigned(
         &self,
         before: &Topic,
         topic: &Topic,
@@ -73,7 +71,7 @@ impl ReplicaManager {
             }
             let delay = Duration::from_millis(partition.config().file_delete_delay_ms);
             match partition.take_log().map(Log::delete) {
-                Some(Ok(Some(path))) => lock(&self.deleted).push((Instant::now() + delay, path)),
+                Some(Ok(Some(path))) => self.removals.add(path, delay),
                 Some(Err(e)) => {
                     partition.directory.fail(&e);
                     partition.directory.rename_later(partition.path(), Mark::Delete);
@@ -85,31 +83,6 @@ impl ReplicaManager {
             partition.register_as_tiered(false);
             self.past_traffic.add_all(&partition.traffic);
         }
-        self.more_deleted.notify_one();
-    }
-
-    /// Schedules the removal of a directory whose name ends in `-delete`.
-    pub(in crate::storage) fn remove_later(&self, path: PathBuf, delay: Duration) {
-        lock(&self.deleted).push((Instant::now() + delay, path));
-        self.more_deleted.notify_one();
-    }
-
-    /// Removes the files of deleted partitions that are due. Returns the time of the next removal.
-    /// Blocks.
-    pub(crate) fn remove_deleted(&self) -> Option<Instant> {
-        let now = Instant::now();
-        let due = {
-            let mut deleted = lock(&self.deleted);
-            let (due, later): (Vec<_>, _) = deleted.drain(..).partition(|(at, _)| *at <= now);
-            *deleted = later;
-            due
-        };
-        for (_, path) in due {
-            if let Err(e) = disk::remove_dir(&path) {
-                tracing::warn!("{e}. It is retried after the next start");
-            }
-        }
-        lock(&self.deleted).iter().map(|(at, _)| *at).min()
     }
 }
 

@@ -5,31 +5,29 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use kraftig_host::hash::HashMap;
-use kraftig_host::sync::lock;
 use kraftig_log::{Log, LogError, partition_dir};
 use kraftig_spec::controller::{self, Image, Topic};
 use kraftig_spec::types::{NodeId, TopicId};
 
 use super::creation::New;
-use super::renames::Mark;
-use super::strays;
-use crate::storage::directories::directory::LogDirectory;
-use crate::storage::{ReplicaManager, now_ms};
+use super::{ReplicaManager, strays};
+use crate::storage::directories::{LogDirectory, Mark};
+use crate::storage::now_ms;
 
 /// A replica found on the disk.
 #[derive(Debug)]
-pub(in crate::storage) struct Found {
-    pub(in crate::storage) path: PathBuf,
+pub(super) struct Found {
+    pub(super) path: PathBuf,
     /// Its log, or the reason why it is unusable. In that case nothing was changed.
-    pub(in crate::storage) log: Result<Log, Unusable>,
+    pub(super) log: Result<Log, Unusable>,
     /// The high watermark in the last checkpoint.
-    pub(in crate::storage) high_watermark: i64,
+    pub(super) high_watermark: i64,
     /// The first offset at which a power loss may have taken batches from the middle of the log.
-    pub(in crate::storage) gap: Option<i64>,
+    pub(super) gap: Option<i64>,
 }
 
 impl Found {
-    pub(in crate::storage) fn unusable(path: &Path, why: Unusable) -> Self {
+    pub(super) fn unusable(path: &Path, why: Unusable) -> Self {
         Self { path: path.to_owned(), log: Err(why), high_watermark: 0, gap: None }
     }
 
@@ -47,12 +45,25 @@ impl Found {
         Ok(())
     }
 
-    pub(in crate::storage) fn is_spare(&self) -> bool {
+    /// Closes a log that was never served. One with a gap is not flushed: that would list its
+    /// segments in the manifest, and the next start would take the gap for the work of compaction.
+    pub(super) fn close(self, directory: &LogDirectory, now: i64) {
+        if self.gap.is_some() {
+            // A start after a clean shutdown would not find the gap either.
+            directory.set_in_doubt(true);
+        } else if let Ok(Err(error)) = self.log.map(|log| log.close(now)) {
+            // A shutdown forgets the failures before it.
+            directory.set_in_doubt(true);
+            directory.fail(&error);
+        }
+    }
+
+    pub(super) fn is_spare(&self) -> bool {
         matches!(self.log, Err(Unusable::SpareDuplicate))
     }
 
     /// Returns the topic id, if the replica has one.
-    pub(in crate::storage) fn topic_id(&self) -> Option<TopicId> {
+    pub(super) fn topic_id(&self) -> Option<TopicId> {
         match &self.log {
             Ok(log) => log.topic_id(),
             Err(_) => partition_dir::topic_id(&self.path),
@@ -61,26 +72,26 @@ impl Found {
 }
 
 /// The replicas of a log directory, by topic and partition.
-pub(in crate::storage) type Replicas = HashMap<String, BTreeMap<i32, Found>>;
+pub(super) type Replicas = HashMap<String, BTreeMap<i32, Found>>;
 
 /// The replicas found in a log directory.
 #[derive(Debug, Default)]
-pub(in crate::storage) struct FoundIn {
-    pub(in crate::storage) replicas: Replicas,
+pub(super) struct FoundIn {
+    pub(super) replicas: Replicas,
     /// Replicas that were being moved here from another log directory.
-    pub(in crate::storage) futures: HashMap<(String, i32), PathBuf>,
+    pub(super) futures: HashMap<(String, i32), PathBuf>,
 }
 
 impl FoundIn {
     /// Whether there may be a partition of a topic with this name.
-    pub(in crate::storage) fn has_any_of(&self, topic: &str) -> bool {
+    pub(super) fn has_any_of(&self, topic: &str) -> bool {
         self.replicas.contains_key(topic) || !self.futures.is_empty()
     }
 }
 
 /// The reason why a replica on the disk is not served. Its files are not changed.
 #[derive(Debug, thiserror::Error)]
-pub(in crate::storage) enum Unusable {
+pub(super) enum Unusable {
     #[error(
         "{error}. {} was not changed. Repair it and restart the node. To give up its records, stop the node and move it out of the log directory; the partition then starts empty",
         .path.display()
@@ -110,12 +121,12 @@ pub(in crate::storage) enum Unusable {
 }
 
 /// A log that was on the disk, and its high watermark.
-pub(in crate::storage) type Opened = (Box<Log>, i64);
+pub(super) type Opened = (Box<Log>, i64);
 
 impl ReplicaManager {
     /// Removes a partition from those found on the disk. Returns its directory, and its log with
     /// the high watermark unless the log cannot be opened.
-    pub(in crate::storage) fn remove_found(
+    pub(super) fn remove_found(
         &self,
         image: &Image,
         found: &mut [FoundIn],
@@ -143,7 +154,7 @@ impl ReplicaManager {
 
     /// Returns the directory of a replica on the disk, and its log with the high watermark unless
     /// the log is unusable.
-    pub(in crate::storage) fn use_found(
+    pub(super) fn use_found(
         &self,
         image: &Image,
         directory: &Arc<LogDirectory>,
@@ -157,13 +168,13 @@ impl ReplicaManager {
             directory.fail(&error);
             // A lack of descriptors or space leaves the directory in use. Even if the log ends at
             // the gap by now, its producers may not match its records.
-            lock(&self.unrecovered).insert(directory.path.to_path_buf());
+            directory.set_in_doubt(true);
             replica.log = Err(Unusable::Untruncated(error));
         }
         match replica.log {
             Ok(log) => (directory.clone(), Some((Box::new(log), replica.high_watermark))),
             Err(error) => {
-                directory.preserve_checkpoints(topic.name.clone(), index);
+                directory.checkpoints().preserve((topic.name.clone(), index));
                 (self.unusable(topic, index, &replica.path, &error), None)
             }
         }
@@ -171,7 +182,7 @@ impl ReplicaManager {
 
     /// Renames the partitions on the disk that the first image does not contain. Returns their
     /// names.
-    pub(in crate::storage) fn set_aside_unknown(
+    pub(super) fn set_aside_unknown(
         &self,
         found: Vec<FoundIn>,
         new: &Image,
@@ -192,59 +203,30 @@ impl ReplicaManager {
                 }
                 found.replicas
             };
-            self.leave(directory, left);
+            leave(directory, left);
         }
         strays
     }
 
     /// Marks the checkpoint entries of stray replicas as stale, also those that an unfinished move
     /// has left in its target. A current partition with the same name keeps its entries.
-    pub(in crate::storage) fn forget_strays(
-        &self,
-        strays: &[(Arc<str>, i32)],
-        current: &[New<'_>],
-    ) {
+    pub(super) fn forget_strays(&self, strays: &[(Arc<str>, i32)], current: &[New<'_>]) {
         if strays.is_empty() {
             return;
         }
-        for directory in &self.directories {
+        for directory in self.directories() {
             let is_here = |new: &&New<'_>| {
                 new.log.is_some() && new.directory.as_ref().is_some_and(|it| it.id == directory.id)
             };
             let here = current.iter().filter(is_here);
             let here: BTreeSet<_> = here.map(|new| (new.topic.name.clone(), new.index)).collect();
             let stale = strays.iter().filter(|name| !here.contains(name));
-            self.stale_entries.add(directory, stale.cloned());
-        }
-    }
-
-    /// Closes replicas without renaming them, and preserves their checkpoints for a node that knows
-    /// them.
-    fn leave(&self, directory: &LogDirectory, replicas: Replicas) {
-        for (topic, replicas) in replicas {
-            let topic: Arc<str> = topic.into();
-            for (index, found) in replicas {
-                directory.preserve_checkpoints(topic.clone(), index);
-                self.close_found(directory, found, now_ms());
-            }
-        }
-    }
-
-    /// Closes a log that was never served. One with a gap is not flushed: that would list its
-    /// segments in the manifest, and the next start would take the gap for the work of compaction.
-    pub(in crate::storage) fn close_found(&self, directory: &LogDirectory, found: Found, now: i64) {
-        if found.gap.is_some() {
-            // A start after a clean shutdown would not find the gap either.
-            lock(&self.unrecovered).insert(directory.path.to_path_buf());
-        } else if let Ok(Err(error)) = found.log.map(|log| log.close(now)) {
-            // A shutdown forgets the failures before it.
-            lock(&self.unrecovered).insert(directory.path.to_path_buf());
-            directory.fail(&error);
+            self.directories.add_stale_entries(directory, stale.cloned());
         }
     }
 
     /// Logs that a replica is unusable, and returns a placeholder for its log directory.
-    pub(in crate::storage) fn unusable(
+    pub(super) fn unusable(
         &self,
         topic: &Topic,
         index: i32,
@@ -252,13 +234,25 @@ impl ReplicaManager {
         why: &Unusable,
     ) -> Arc<LogDirectory> {
         tracing::error!("Partition {}-{index} is offline: {why}", topic.name);
-        Arc::new(LogDirectory::unreadable(path, self.directory_gone.clone()))
+        self.directories.placeholder(path)
+    }
+}
+
+/// Closes replicas without renaming them, and preserves their checkpoints for a node that knows
+/// them.
+fn leave(directory: &LogDirectory, replicas: Replicas) {
+    for (topic, replicas) in replicas {
+        let topic: Arc<str> = topic.into();
+        for (index, found) in replicas {
+            directory.checkpoints().preserve((topic.clone(), index));
+            found.close(directory, now_ms());
+        }
     }
 }
 
 /// Marks the duplicates that the cluster does not need, so that both copies are set aside. They
 /// result from a replica that was removed while its disk had failed, and was then assigned again.
-pub(in crate::storage) fn mark_spare_duplicates(all: &mut [FoundIn], image: &Image, node: NodeId) {
+pub(super) fn mark_spare_duplicates(all: &mut [FoundIn], image: &Image, node: NodeId) {
     // The unfinished copy of a move would take the place of both.
     let moving: Vec<_> = all.iter().flat_map(|found| found.futures.keys().cloned()).collect();
     for (topic, replicas) in all.iter_mut().flat_map(|found| &mut found.replicas) {

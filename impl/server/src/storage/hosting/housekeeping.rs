@@ -8,18 +8,16 @@ use kraftig_host::clock::Instant;
 use kraftig_host::sync::lock;
 use kraftig_host::task::{spawn, spawn_blocking};
 
-use super::moves;
-use super::placement;
+use super::{ReplicaManager, moves};
 use crate::config::{Config, Properties};
-use crate::storage::directories::checkpoints::Kind;
-use crate::storage::partition::Partition;
-use crate::storage::shared::damage;
-use crate::storage::shared::verifier;
-use crate::storage::{ReplicaManager, now_ms};
+use crate::storage::directories::Kind;
+use crate::storage::now_ms;
+use crate::storage::partition::{Partition, write_checkpoints};
+use crate::storage::upkeep::{containment, verifier};
 
 /// The intervals of the jobs, by Kafka's configuration keys.
 #[derive(Debug)]
-pub(in crate::storage) struct Intervals {
+pub(super) struct Intervals {
     /// `log.initial.task.delay.ms`.
     initial_delay: Duration,
     /// `log.retention.check.interval.ms`.
@@ -43,7 +41,7 @@ const NEVER: Duration = Duration::from_hours(100 * 365 * 24);
 const CREATION_RETRY: Duration = Duration::from_secs(1);
 
 impl Intervals {
-    pub(in crate::storage) fn new(config: &Config) -> Self {
+    pub(super) fn new(config: &Config) -> Self {
         let ms = |ms: i64| Duration::from_millis(u64::try_from(ms).unwrap_or_default()).min(NEVER);
         Self {
             initial_delay: ms(config.log.initial_task_delay_ms),
@@ -78,8 +76,9 @@ impl ReplicaManager {
     /// Starts the housekeeping, the moves of replicas and the handling of damage on the current
     /// runtime, and the threads of compaction and scrub. All end with the manager.
     pub fn start_housekeeping(self: &Arc<Self>) {
-        self.cleaner.start(self);
-        self.scrub.start(self);
+        let partitions = Arc::downgrade(self);
+        self.cleaner.start(partitions.clone());
+        self.scrub.start(partitions.clone());
         let intervals = &self.intervals;
         let now = Instant::now();
         let due = |job, first, interval: Duration| Due {
@@ -99,16 +98,16 @@ impl ReplicaManager {
         ];
         spawn(run_housekeeping(Arc::downgrade(self), jobs));
         spawn(moves::keep_moving(Arc::downgrade(self)));
-        spawn(verifier::keep_verifying(Arc::downgrade(self), self.cluster.clone()));
-        spawn(damage::keep_containing(Arc::downgrade(self), self.cluster.clone()));
+        spawn(verifier::keep_verifying(partitions.clone(), self.cluster.clone()));
+        spawn(containment::keep_containing(partitions, self.cluster.clone()));
     }
 
     /// Applies those changes of the configuration that are possible at runtime.
     pub fn change(self: &Arc<Self>, config: &Config) {
         let expiration = config.broker.producer_id_expiration_ms.into();
         self.intervals.producer_expiration_ms.store(expiration, Ordering::Relaxed);
-        placement::cordon(&self.directories, config);
-        self.cleaner.change(self, &config.cleaner);
+        self.directories.cordon(config);
+        self.cleaner.change(&config.cleaner);
         if self.trace().is_enabled() {
             self.trace_settings();
         }
@@ -152,7 +151,7 @@ impl ReplicaManager {
     fn checkpoint(&self, kind: Kind) {
         let offsets = |partition: Arc<Partition>| Some((partition.clone(), partition.offsets()?));
         for (index, directory) in self.directories.iter().enumerate() {
-            directory.write_checkpoints(&[kind], || {
+            write_checkpoints(directory, &[kind], || {
                 let all = self.partitions().into_iter();
                 let here = all.filter(|partition| Arc::ptr_eq(&partition.directory, directory));
                 let unused = match kind {
@@ -180,7 +179,7 @@ impl ReplicaManager {
                 }
             }
             Job::Checkpoint(kind) => self.checkpoint(kind),
-            Job::RemoveDeleted => return self.remove_deleted(),
+            Job::RemoveDeleted => return self.removals.remove_due(),
             Job::Make => {
                 drop(serving);
                 self.retry_creation();
@@ -193,7 +192,7 @@ impl ReplicaManager {
 async fn run_housekeeping(manager: Weak<ReplicaManager>, mut jobs: Vec<Due>) {
     loop {
         let running = manager.upgrade().filter(|manager| !manager.closed.load(Ordering::Acquire));
-        let Some(more_deleted) = running.map(|manager| manager.more_deleted.clone()) else {
+        let Some(more_deleted) = running.map(|manager| manager.removals.more.clone()) else {
             return;
         };
         let Some(next) = jobs.iter_mut().min_by_key(|due| due.at) else {

@@ -13,24 +13,21 @@ use kraftig_spec::controller::{self, Topic};
 use kraftig_spec::types::{DirectoryId, TopicId};
 use kraftig_wire::ErrorCode;
 
+use super::ReplicaManager;
 use super::creation::New;
-use crate::storage::ReplicaManager;
-use crate::storage::directories::checkpoints::{ALL_UNUSED, Entries};
+use crate::storage::directories::{ALL_UNUSED, Entries};
 use crate::storage::partition::Partition;
 use crate::threads::wait;
 
 impl ReplicaManager {
     /// Whether a partition without records can be created on first use.
-    pub(in crate::storage) fn is_unused(&self, partition: &controller::Partition) -> bool {
+    pub(super) fn is_unused(&self, partition: &controller::Partition) -> bool {
         partition.replicas == [self.node_id] && self.named_directory(partition).is_some()
     }
 
     /// Returns the log directory in the metadata. If there are several, a new partition has none
     /// until the controller has received its assignment.
-    pub(in crate::storage) fn named_directory(
-        &self,
-        partition: &controller::Partition,
-    ) -> Option<usize> {
+    pub(super) fn named_directory(&self, partition: &controller::Partition) -> Option<usize> {
         match partition.directory(self.node_id) {
             DirectoryId::LOST => None,
             DirectoryId::ABSENT if self.directories.len() == 1 => Some(0),
@@ -39,7 +36,7 @@ impl ReplicaManager {
     }
 
     /// Creates a partition on first use.
-    pub(in crate::storage) fn create_on_first_use(
+    pub(super) fn create_on_first_use(
         &self,
         id: TopicId,
         index: i32,
@@ -66,7 +63,7 @@ impl ReplicaManager {
         let directory = &self.directories[directory];
         let new = New::empty(&topic, index, partition, config, Some(directory.clone()));
         let made = wait(|| {
-            let may_create = self.stale_entries.forget(&self.directories, []);
+            let may_create = self.directories.forget_entries([]);
             self.make(vec![new], may_create).pop()
         });
         let made = made.ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)?;
@@ -115,7 +112,7 @@ impl ReplicaManager {
 
     /// Returns the entries for unused partitions in the recovery points of each log directory. They
     /// show which partitions this directory has when another one is offline at startup.
-    pub(in crate::storage) fn unused_entries(&self) -> Vec<Entries> {
+    pub(super) fn unused_entries(&self) -> Vec<Entries> {
         let is_right = self.match_metadata();
         let all = |is_right: &bool| is_right.then(|| (Arc::from(ALL_UNUSED), 0, 0));
         let mut entries: Vec<Entries> =

@@ -1,27 +1,14 @@
 //! Selects the log directory of a new partition.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use kraftig_log::checkpoint::RECOVERY_POINT;
 use kraftig_spec::controller::MetadataVersion;
 use kraftig_spec::types::DirectoryId;
 
+use super::ReplicaManager;
 use super::creation::New;
-use crate::config::Config;
-use crate::storage::ReplicaManager;
-use crate::storage::directories::checkpoints::ALL_UNUSED;
-use crate::storage::directories::directory::LogDirectory;
-use crate::storage::directories::stored_offsets;
-
-/// Applies `cordoned.log.dirs`.
-pub(in crate::storage) fn cordon(directories: &[Arc<LogDirectory>], config: &Config) {
-    let cordoned = config.cordoned_log_dirs();
-    let cordoned: Vec<_> = cordoned.iter().filter_map(|it| std::path::absolute(it).ok()).collect();
-    for directory in directories {
-        directory.cordoned.store(cordoned.contains(&directory.absolute_path()), Ordering::Relaxed);
-    }
-}
+use crate::storage::directories::{ALL_UNUSED, LogDirectory, stored_offsets};
 
 impl ReplicaManager {
     /// Whether the `metadata.version` has cordoned directories.
@@ -41,12 +28,7 @@ impl ReplicaManager {
     /// directory is offline then, it may contain each partition that the metadata does not assign
     /// to another one. Such a partition is offline and must not be recreated. `unused`: the number
     /// of additional partitions by directory that are created on first use.
-    pub(in crate::storage) fn place(
-        &self,
-        to_make: &mut [New<'_>],
-        is_first: bool,
-        unused: &[usize],
-    ) {
+    pub(super) fn place(&self, to_make: &mut [New<'_>], is_first: bool, unused: &[usize]) {
         let offline = self.directories.iter().position(|directory| directory.is_offline());
         // After a replica was moved, the metadata may still have its previous directory. The
         // recovery points list all partitions that a directory had at the last checkpoint, with or

@@ -1,18 +1,16 @@
 //! Opens the partitions on the disk when the node starts.
 
 use std::cell::LazyCell;
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use kraftig_host::clock::Instant;
 use kraftig_host::hash::HashMap;
 use kraftig_host::sync::lock;
 use kraftig_host::{process, thread};
 use kraftig_log::checkpoint::{
-    CLEANER, CheckpointError, LOG_START, PARTITION_METADATA, RECOVERY_POINT, REPLICATION,
+    CLEANER, LOG_START, PARTITION_METADATA, RECOVERY_POINT, REPLICATION,
 };
 use kraftig_log::disk::{self, DiskError};
 use kraftig_log::partition_dir::{self, PartitionDir};
@@ -23,13 +21,14 @@ use kraftig_spec::types::Offset;
 use rustix::process::{Resource, getrlimit};
 
 use super::found::{Found, FoundIn, Replicas, Unusable};
+use super::{ReplicaManager, cores, in_parallel};
 use crate::config::Config;
-use crate::storage::directories::directory::{LogDirectory, is_out_of_descriptors};
 use crate::storage::directories::stored_offsets::{
     CHECKPOINTS, Ends, correct, or_offline, read_offsets, warn_of_short_logs,
 };
-use crate::storage::shared::topic_config::TopicConfig;
-use crate::storage::{ReplicaManager, cores, in_parallel, now_ms};
+use crate::storage::directories::{LogDirectory, concerns_only_files, is_out_of_descriptors};
+use crate::storage::now_ms;
+use crate::storage::shared::TopicConfig;
 
 /// The directory of the metadata log, which belongs to the quorum.
 const METADATA_DIR: &str = "__cluster_metadata-0";
@@ -65,32 +64,29 @@ impl ReplicaManager {
         mark_duplicates(&mut contents);
         let partitions = contents.iter().map(Contents::count).sum();
         let config = TopicConfig::of(&Image::default(), &self.settings, self.node_id, "").log;
-        let threads = self.recovery_threads;
+        let Startup { may_be_tiered, threads, .. } = self.startup;
         let mut all = Vec::new();
-        for ((directory, mut contents), clean) in
-            self.directories.iter().zip(contents).zip(&self.clean)
-        {
-            let common =
-                Known { clean: *clean, may_be_tiered: self.may_be_tiered, ..Known::default() };
+        for (directory, mut contents) in self.directories.iter().zip(contents) {
+            let common = Known { clean: directory.was_clean, may_be_tiered, ..Known::default() };
             let (replicas, is_complete) =
                 open(directory, &contents, common, &config, threads, &opening);
             if is_complete {
-                lock(&self.unrecovered).remove(&*directory.path);
+                directory.set_in_doubt(false);
             }
-            let deleted = std::mem::take(&mut contents.deleted).into_iter();
-            lock(&self.deleted).extend(deleted.map(|path| (Instant::now(), path)));
+            for path in std::mem::take(&mut contents.deleted) {
+                self.removals.add(path, Duration::ZERO);
+            }
             all.push(FoundIn { replicas, futures: contents.take_futures() });
             self.add_strays(directory, contents.strays);
         }
         if opening.is_out_of_descriptors() {
             // The logs that were recovered are dropped without a flush, and may have gaps.
-            let crashed = self.directories.iter().zip(&self.clean).filter(|(_, clean)| !**clean);
-            lock(&self.unrecovered).extend(crashed.map(|(it, _)| it.path.to_path_buf()));
+            self.directories.iter().filter(|it| !it.was_clean).for_each(|it| it.set_in_doubt(true));
             let limit = getrlimit(Resource::Nofile).current.unwrap_or_default();
             return Err(OpenError::OutOfDescriptors { partitions, limit });
         }
-        self.load_scrubs();
-        *lock(&self.found) = Some(all);
+        self.scrub.load();
+        *lock(&self.startup.found) = Some(all);
         self.trace_logs_opened();
         Ok(())
     }
@@ -99,32 +95,32 @@ impl ReplicaManager {
 /// Maximum number of threads that open the partitions of a log directory.
 const MAX_RECOVERY_THREADS: usize = 64;
 
-/// Returns the number of threads that open the partitions of a log directory
-/// (`num.recovery.threads.per.data.dir`).
-pub(in crate::storage) fn recovery_threads(config: &Config) -> usize {
-    let configured = config.log.recovery_threads.and_then(|threads| usize::try_from(threads).ok());
-    configured.map_or_else(cores, |threads| threads.min(MAX_RECOVERY_THREADS))
+/// How the partitions are opened, and the result.
+#[derive(Debug)]
+pub(super) struct Startup {
+    /// Whether this broker has tiered storage. Logs are opened before their topics are known.
+    pub(super) may_be_tiered: bool,
+    threads: usize,
+    /// The replicas in each log directory, until the first image is applied.
+    found: Mutex<Option<Vec<FoundIn>>>,
 }
 
-/// Whether an error concerns only the files that it names. Other errors mean a disk failure or a
-/// lack of resources.
-pub(in crate::storage) fn concerns_only_files(error: &LogError) -> bool {
-    let (LogError::Disk(disk) | LogError::Checkpoint(CheckpointError::Disk(disk))) = error else {
-        return true;
-    };
-    matches!(
-        disk.source.kind(),
-        ErrorKind::NotFound
-            | ErrorKind::NotADirectory
-            | ErrorKind::IsADirectory
-            | ErrorKind::AlreadyExists
-            | ErrorKind::DirectoryNotEmpty
-            | ErrorKind::CrossesDevices
-            | ErrorKind::PermissionDenied
-            | ErrorKind::InvalidData
-            | ErrorKind::InvalidInput
-            | ErrorKind::UnexpectedEof
-    )
+impl Startup {
+    pub(super) fn new(config: &Config) -> Self {
+        let (may_be_tiered, threads) = (config.tiering.is_some(), recovery_threads(config));
+        Self { may_be_tiered, threads, found: Mutex::default() }
+    }
+
+    pub(super) fn take_found(&self) -> Option<Vec<FoundIn>> {
+        lock(&self.found).take()
+    }
+}
+
+/// Returns the number of threads that open the partitions of a log directory
+/// (`num.recovery.threads.per.data.dir`).
+fn recovery_threads(config: &Config) -> usize {
+    let configured = config.log.recovery_threads.and_then(|threads| usize::try_from(threads).ok());
+    configured.map_or_else(cores, |threads| threads.min(MAX_RECOVERY_THREADS))
 }
 
 /// Delay before a retry after a lack of file descriptors or disk space.
@@ -391,7 +387,7 @@ fn open(
 }
 
 /// Returns where a truncation at `gap` would end the log: before a hole that reaches up to there.
-pub(in crate::storage) fn end_after_truncation(log: &Log, gap: i64) -> i64 {
+pub(super) fn end_after_truncation(log: &Log, gap: i64) -> i64 {
     log.holes().truncation_end(Offset(gap)).0
 }
 
@@ -415,12 +411,7 @@ fn open_log(
     Ok(Some((log, recovery)))
 }
 
-pub(in crate::storage) fn log_recovery(
-    topic: &str,
-    index: i32,
-    log: &Log,
-    recovery: &kraftig_log::Recovery,
-) {
+pub(super) fn log_recovery(topic: &str, index: i32, log: &Log, recovery: &kraftig_log::Recovery) {
     if let Some(damage) = &recovery.damage_kept {
         tracing::warn!("{topic}-{index}: {damage}. The later records remain in the log");
     }

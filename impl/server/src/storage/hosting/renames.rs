@@ -4,53 +4,25 @@
 //! Until such a directory has lost its name, no log directory gets a new replica with that name.
 //! The next start could not tell which of the two is the current one.
 
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use kraftig_host::sync::lock;
 use kraftig_log::disk::{self, DiskError};
-use kraftig_log::partition_dir::{self, replica_name};
+use kraftig_log::partition_dir;
 
-use crate::storage::ReplicaManager;
-use crate::storage::directories::directory::LogDirectory;
-
-/// The directories of removed replicas that still have the replica's name.
-pub(in crate::storage) type Unrenamed = BTreeMap<PathBuf, Mark>;
-
-/// The end of the new name of a directory.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::storage) enum Mark {
-    /// `-delete`: its files are removed.
-    Delete,
-    /// `-stray`: its files remain.
-    Stray,
-}
-
-impl LogDirectory {
-    /// Registers the directory of a removed replica whose rename has failed.
-    pub(in crate::storage) fn rename_later(&self, path: PathBuf, mark: Mark) {
-        lock(&self.unrenamed).insert(path, mark);
-    }
-
-    /// Whether the directory of a removed replica still has the name of this partition.
-    pub(in crate::storage) fn awaits_rename(&self, topic: &str, index: i32) -> bool {
-        let unrenamed = lock(&self.unrenamed);
-        !unrenamed.is_empty()
-            && !self.is_offline()
-            && unrenamed.contains_key(&self.path.join(replica_name(topic, index)))
-    }
-}
+use super::ReplicaManager;
+use crate::storage::directories::Mark;
 
 impl ReplicaManager {
-    /// Whether any log directory [awaits the rename](LogDirectory::awaits_rename) of a partition.
-    pub(in crate::storage) fn awaits_rename(&self, topic: &str, index: i32) -> bool {
+    /// Whether any log directory awaits the rename of a partition.
+    pub(super) fn awaits_rename(&self, topic: &str, index: i32) -> bool {
         self.directories.iter().any(|directory| directory.awaits_rename(topic, index))
     }
 
     /// Repeats the failed renames. The caller holds the lock `making`.
-    pub(in crate::storage) fn retry_renames(&self) {
-        for directory in &self.directories {
+    pub(super) fn retry_renames(&self) {
+        for directory in self.directories() {
             let unrenamed = lock(&directory.unrenamed).clone();
             for (path, mark) in unrenamed.iter().take_while(|_| !directory.is_offline()) {
                 // Without the flush, a power loss could restore the name beside a new replica.
@@ -78,7 +50,7 @@ impl ReplicaManager {
         tracing::info!("Renamed {} to {}", path.display(), renamed.display());
         if mark == Mark::Delete {
             // Without `file.delete.delay.ms`, because the disk needs the space.
-            self.remove_later(renamed, Duration::ZERO);
+            self.removals.add(renamed, Duration::ZERO);
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use crate::summary::Summary;
 
 /// The partitions in which the role of this broker has changed.
 #[derive(Default)]
-pub(in crate::storage) struct RoleChanges {
+pub(super) struct RoleChanges {
     leading: Summary,
     following: Summary,
     removed: Summary,
@@ -15,7 +15,7 @@ pub(in crate::storage) struct RoleChanges {
 
 impl RoleChanges {
     /// Compares a partition with its previous state.
-    pub(in crate::storage) fn add(
+    pub(super) fn add(
         &mut self,
         topic: &str,
         before: Option<&Partition>,
@@ -35,14 +35,14 @@ impl RoleChanges {
     }
 
     /// Adds a deleted topic.
-    pub(in crate::storage) fn remove(&mut self, topic: &Topic, broker: NodeId) {
+    pub(super) fn remove(&mut self, topic: &Topic, broker: NodeId) {
         let here = topic.partitions.values().filter(|one| one.replicas.contains(&broker)).count();
         if here > 0 {
             self.removed.add_partitions(&topic.name, here);
         }
     }
 
-    pub(in crate::storage) fn log(&self) {
+    pub(super) fn log(&self) {
         for (text, changes) in [
             ("This broker now leads", &self.leading),
             ("This broker now follows the leaders of", &self.following),

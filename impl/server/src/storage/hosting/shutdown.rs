@@ -8,9 +8,10 @@ use std::sync::atomic::Ordering;
 use kraftig_host::sync::{lock, write_lock};
 use kraftig_spec::broker::trace::Moment;
 
-use crate::storage::directories::checkpoints::Kind;
-use crate::storage::directories::directory::LogDirectory;
-use crate::storage::{ReplicaManager, Topics, in_parallel, now_ms};
+use super::{ReplicaManager, Topics, in_parallel};
+use crate::storage::directories::{Kind, LogDirectory};
+use crate::storage::now_ms;
+use crate::storage::partition::write_checkpoints;
 
 /// Number of threads that flush partitions. They mostly wait for the disk, which can combine
 /// concurrent flushes.
@@ -31,27 +32,27 @@ impl ReplicaManager {
         self.close_moves();
         self.close_containment();
         // Wakes the housekeeping, so that it ends.
-        self.more_deleted.notify_one();
+        self.removals.more.notify_one();
         let mut serving = lock(&self.serving);
         let served = std::mem::replace(&mut *serving, false);
-        for directory in &self.directories {
+        for directory in self.directories() {
             directory.take_failed();
         }
         // If a rename fails again, the shutdown is not clean: that log was not flushed, and the
         // next start may use it.
         self.retry_renames();
         let now = now_ms();
-        if let Some(found) = lock(&self.found).take() {
+        if let Some(found) = self.startup.take_found() {
             for (directory, found) in self.directories.iter().zip(found) {
                 // A copy that lacks records may become the replica at the next start.
                 if found.futures.values().any(|path| kraftig_log::copy::is_incomplete(path))
-                    && !self.clean.iter().all(|clean| *clean)
+                    && !self.directories.iter().all(|it| it.was_clean)
                 {
-                    lock(&self.unrecovered).insert(directory.path.to_path_buf());
+                    directory.set_in_doubt(true);
                 }
                 let logs = found.replicas.into_values().flat_map(BTreeMap::into_values);
                 for replica in logs {
-                    self.close_found(directory, replica, now);
+                    replica.close(directory, now);
                 }
             }
         }
@@ -64,15 +65,12 @@ impl ReplicaManager {
             for (directory, unused) in self.directories.iter().zip(self.unused_entries()) {
                 let all = closed.iter().flatten();
                 let here = all.filter(|(one, _)| Arc::ptr_eq(&one.directory, directory));
-                directory.write_checkpoints(&Kind::ALL, || (here.cloned().collect(), unused));
+                write_checkpoints(directory, &Kind::ALL, || (here.cloned().collect(), unused));
             }
         }
         *write_lock(&self.topics) = Topics::default();
-        let unrecovered = lock(&self.unrecovered);
         let closed = |directory: &&Arc<LogDirectory>| {
-            !directory.is_offline()
-                && !directory.take_failed()
-                && !unrecovered.contains(&*directory.path)
+            !directory.is_offline() && !directory.take_failed() && !directory.is_in_doubt()
         };
         let closed: Vec<_> = self.directories.iter().filter(closed).collect();
         self.trace_logs_closed(closed.iter().map(|directory| directory.id));

@@ -22,9 +22,9 @@ use kraftig_spec::types::TopicId;
 
 use super::creation::New;
 use super::found::{Found, Unusable};
-use super::recovery;
-use crate::storage::directories::directory::LogDirectory;
-use crate::storage::{ReplicaManager, now_ms};
+use super::{ReplicaManager, recovery};
+use crate::storage::directories::{LogDirectory, concerns_only_files};
+use crate::storage::now_ms;
 
 /// The file with the offsets of a stray. It has the format of an offset checkpoint, with the
 /// following names in place of topics.
@@ -35,13 +35,13 @@ const HIGH_WATERMARK: &str = "high-watermark";
 const GAP: &str = "gap";
 
 /// A stray directory, and the log directory that has it.
-pub(in crate::storage) type Stray = (Arc<LogDirectory>, PathBuf);
+pub(super) type Stray = (Arc<LogDirectory>, PathBuf);
 
 /// The strays that may be taken back, by topic id and partition.
-pub(in crate::storage) type Strays = HashMap<(TopicId, i32), Vec<Stray>>;
+pub(super) type Strays = HashMap<(TopicId, i32), Vec<Stray>>;
 
 /// Flushes a log that is about to become a stray, and stores its offsets.
-pub(in crate::storage) fn store_offsets(
+pub(super) fn store_offsets(
     log: &mut Log,
     high_watermark: i64,
     gap: Option<i64>,
@@ -70,11 +70,7 @@ fn identity(path: &Path) -> Option<(TopicId, i32)> {
 
 impl ReplicaManager {
     /// Registers stray directories of a log directory.
-    pub(in crate::storage) fn add_strays(
-        &self,
-        directory: &Arc<LogDirectory>,
-        paths: Vec<PathBuf>,
-    ) {
+    pub(super) fn add_strays(&self, directory: &Arc<LogDirectory>, paths: Vec<PathBuf>) {
         for path in paths {
             let Some(identity) = identity(&path) else { continue };
             lock(&self.strays).entry(identity).or_default().push((directory.clone(), path));
@@ -83,7 +79,7 @@ impl ReplicaManager {
 
     /// Returns the strays of a replica that the start has not found under its own name, unless it
     /// can be copied from its leader.
-    pub(in crate::storage) fn needed_strays(
+    pub(super) fn needed_strays(
         &self,
         replica: (TopicId, i32),
         partition: &Partition,
@@ -96,7 +92,7 @@ impl ReplicaManager {
     /// Takes the needed strays of these replicas back, and gives up their other ones. Replicas of
     /// other topics with the same names are set aside by now. If `has_stale_checkpoints`, their
     /// entries remain, and would apply to the wrong log.
-    pub(in crate::storage) fn settle_strays(
+    pub(super) fn settle_strays(
         &self,
         image: &Image,
         to_make: &mut [New<'_>],
@@ -155,7 +151,7 @@ fn take_back(directory: &LogDirectory, stray: &Path, new: &New<'_>) -> Found {
         }
         let key = (new.topic.name.clone(), new.index);
         // After a crash, the next start finds the replica under its own name.
-        if !directory.restore_checkpoints(&key, recovery_point, start_offset) {
+        if !directory.checkpoints().restore(&key, recovery_point, start_offset) {
             return Ok(Found::unusable(stray, Unusable::StrayWaits { path: stray.to_owned() }));
         }
         disk::rename(stray, &to)?;
@@ -183,7 +179,7 @@ fn take_back(directory: &LogDirectory, stray: &Path, new: &New<'_>) -> Found {
         Ok(Found { path: to.clone(), log: Ok(log), high_watermark, gap: offset(GAP) })
     };
     reopen().unwrap_or_else(|error| {
-        if !recovery::concerns_only_files(&error) {
+        if !concerns_only_files(&error) {
             directory.fail(&error);
         }
         Found::unusable(path, Unusable::Unopened { path: path.to_owned(), error })

@@ -2,7 +2,7 @@
 
 use kraftig_log::{LogError, produced};
 use kraftig_mutable::mutable;
-use kraftig_spec::partition::{Acks, Event, Log as _, NotWritable};
+use kraftig_spec::partition::{Acks, Log as _, NotWritable};
 use kraftig_spec::producer::{self, Guard, Marker, Origin, Turn};
 use kraftig_spec::types::{Epoch, Offset};
 use kraftig_wire::ErrorCode;
@@ -186,28 +186,28 @@ impl Partition {
         report: &mut impl FnMut(Result<Appended, Refusal>),
     ) -> usize {
         let epoch = state.epoch();
-        let log = match self.log(&mut state.log) {
-            Ok(log) => log,
+        let appended = state.grow_log(self, |log| {
+            let producers = &*log.producer_state();
+            let pairs = batches.windows(2).take(MAX_BATCHES_PER_WRITE - 1);
+            let count = 1 + pairs.take_while(|pair| pair[1].continues(&pair[0], producers)).count();
+            for offered in &mut batches[..count] {
+                offered.batch.update_log_append_time();
+            }
+            let base_offset = log.end_offset();
+            let parts = batches[..count].iter().map(|it| (it.batch.header, &it.batch.records[..]));
+            let outcome = log.append_as_leader(parts, epoch, now);
+            self.write_back(log, 0);
+            (base_offset, log.end_offset(), outcome)
+        });
+        let (mut base_offset, end_offset, outcome) = match appended {
+            Ok(appended) => appended,
             Err(error) => {
                 report(Err(error.into()));
                 return 1;
             }
         };
-        let producers = &*log.producer_state();
-        let pairs = batches.windows(2).take(MAX_BATCHES_PER_WRITE - 1);
-        let count = 1 + pairs.take_while(|pair| pair[1].continues(&pair[0], producers)).count();
-        let batches = &mut batches[..count];
-        for offered in &mut *batches {
-            offered.batch.update_log_append_time();
-        }
-        let mut base_offset = log.end_offset();
-        let parts = batches.iter().map(|Offered { batch, .. }| (batch.header, &batch.records[..]));
-        let outcome = log.append_as_leader(parts, epoch, now);
-        self.write_back(log, 0);
-        let end_offset = log.end_offset();
         state.last_write_failed = matches!(outcome, Err(LogError::Disk(_)));
         if end_offset > base_offset {
-            state.step(self, Event::Grown);
             self.notify_of_append();
         }
 

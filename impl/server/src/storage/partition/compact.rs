@@ -8,7 +8,7 @@ use kraftig_spec::partition::Event;
 use kraftig_spec::types::{NodeId, Offset};
 
 use super::follower::Progress;
-use super::trace;
+use super::observe::Replaced;
 use super::{LazyLog, Partition};
 
 /// Maximum time since its last fetch for which a follower on a live broker holds purges back. It
@@ -40,14 +40,23 @@ impl Partition {
             let state = &mut *guard;
             let to_store =
                 purged_end.and_then(|end| state.replica.to_store_for_purge(end, &state.view()));
-            let log = self.lazy_log(&mut state.log).ok().and_then(LazyLog::built_mut);
+            let log = self.built_log(&mut state.log);
             let Some(log) = log.filter(|_| state.config.runs_compaction()) else {
                 drop(guard);
                 new.discard()?;
                 return Ok(None);
             };
             if to_store == new.prepared_purged() {
-                let replacement = trace::replace(state.traced.as_deref_mut(), log, new)?;
+                let replaced = state.traced.is_some().then(|| Replaced::read(log, new.offsets()));
+                // The caller handles an error, and may have to skip only this log.
+                let replacement = state.change_log(self, |log| Ok(log.replace(new)));
+                let replacement = replacement.unwrap_or(Ok(None))?;
+                let log = state.log.as_mut().and_then(LazyLog::built_mut);
+                if let (Some(traced), Some(replaced), Some(log), Some(_)) =
+                    (&state.traced, replaced, log, &replacement)
+                {
+                    traced.compacted(replaced, log);
+                }
                 if replacement.is_some() && purged_end.is_some() {
                     state.step(self, Event::Purged);
                 }

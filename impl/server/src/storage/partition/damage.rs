@@ -12,7 +12,7 @@ use kraftig_wire::ErrorCode;
 
 use super::{LazyLog, Partition, State, known};
 use crate::storage::now_ms;
-use crate::storage::shared::damage::{Contained, Damage, is_damaged};
+use crate::storage::shared::{Contained, Damage, is_damaged};
 
 /// Delay before an assignment is repeated that the metadata does not show.
 const REPORT_INTERVAL_MS: i64 = 1000;
@@ -56,16 +56,8 @@ impl Partition {
     }
 
     /// Withholds the replica after a lost end was stored in its log.
-    pub(crate) fn notice_lost_end(&self) {
+    pub(super) fn notice_lost_end(&self) {
         self.contain(&mut self.lock(), Containment::notice_lost_end);
-    }
-
-    /// Decides again after a repair, and wakes the readers.
-    pub(crate) fn damage_repaired(&self) {
-        self.decide_containment();
-        // The repaired segment is not in the manifest yet.
-        self.request_listing();
-        self.wake();
     }
 
     pub(in crate::storage) fn decide_containment(&self) {
@@ -113,17 +105,17 @@ impl Partition {
             return Ok(());
         }
         let copy = self.copy_cut(offsets.start, now)?;
-        let state = &mut *self.lock();
-        let log = self.log(&mut state.log)?;
-        log.keep_cut(copy, now).map_err(|error| self.failed(error))?;
-        let damages = &self.cluster.damages;
-        damages.note_set_aside(self.key(), log.set_aside_bytes());
-        let count = offsets.end.abs_diff(offsets.start);
-        damages.counters.cut_offsets.fetch_add(count, Ordering::Relaxed);
-        if let Some(traced) = &mut state.traced {
-            traced.set_aside(offsets);
-        }
-        Ok(())
+        self.lock().change_traced_log(self, |log, traced| {
+            log.keep_cut(copy, now)?;
+            let damages = &self.cluster.damages;
+            damages.note_set_aside(self.key(), log.set_aside_bytes());
+            let count = offsets.end.abs_diff(offsets.start);
+            damages.counters.cut_offsets.fetch_add(count, Ordering::Relaxed);
+            if let Some(traced) = traced {
+                traced.set_aside(offsets);
+            }
+            Ok(())
+        })
     }
 
     /// Passes the new damage of the log and `notice` to the core, and executes its decision.
@@ -155,10 +147,6 @@ impl Partition {
         let mut known_holes = std::mem::replace(&mut contained.holes, holes.clone());
         if known_holes == holes && now == (Condition { end: now.end, ..before }) {
             return false;
-        }
-        state.trace_log();
-        if let Some(traced) = &mut state.traced {
-            traced.damaged(&holes, now);
         }
         let (topic, index) = (&self.topic, self.index);
         let noticed = &self.cluster.damages.counters.noticed;
@@ -218,11 +206,10 @@ impl Partition {
         let before = contained.containment.clone();
         let verdict = contained.containment.decide(&situation);
         let previous = contained.verdict.replace(verdict);
-        if previous != Some(verdict) || before != contained.containment {
-            state.trace_log();
-            if let Some(traced) = &mut state.traced {
-                traced.contained(&before, &situation, verdict);
-            }
+        if (previous != Some(verdict) || before != contained.containment)
+            && let Some(traced) = &mut state.traced
+        {
+            traced.contained(&before, &situation, verdict);
         }
         if verdict.resigns != previous.is_some_and(|it| it.resigns) {
             self.log_assignment(verdict);
@@ -236,10 +223,12 @@ impl Partition {
         {
             // Kafka's controller elects by the directories from before an assignment, so only a
             // second one lets the last member of the ISR lead again.
-            self.cluster.assignments.report(self, self.directory.id);
+            self.cluster.assignments.report(self.key(), self.directory.id);
         }
         if verdict.forgets_lost_end {
-            self.forget_lost_end(state, contained);
+            // After an error, the next decision repeats it.
+            let _ = state.store_lost_end(self, None);
+            self.notice_new_damage(state, contained);
         }
         self.withhold(state, verdict.is_withheld);
         contained.containment.is_over(&situation)
@@ -259,17 +248,8 @@ impl Partition {
         if contained.reported_at_ms.is_none_or(|at_ms| now_ms - at_ms >= REPORT_INTERVAL_MS) {
             contained.reported_at_ms = Some(now_ms);
             let directory = if verdict.resigns { DirectoryId::LOST } else { self.directory.id };
-            self.cluster.assignments.report(self, directory);
+            self.cluster.assignments.report(self.key(), directory);
         }
-    }
-
-    fn forget_lost_end(&self, state: &mut State, contained: &mut Contained) {
-        let Some(log) = state.log.as_mut().and_then(LazyLog::built_mut) else { return };
-        if let Err(error) = log.set_lost_end(None) {
-            // The next decision repeats it.
-            self.failed(error);
-        }
-        self.notice_new_damage(state, contained);
     }
 
     fn withhold(&self, state: &mut State, is_withheld: bool) {

@@ -1,10 +1,34 @@
 //! Flushes of a partition's log. They wait for the disk without the partition's lock.
 
-use kraftig_log::{FlushHandle, Log};
+use std::sync::Arc;
+
+use kraftig_host::task::spawn_blocking_steps;
+use kraftig_log::FlushHandle;
 use kraftig_spec::partition::Event;
 use kraftig_wire::ErrorCode;
 
 use super::Partition;
+use crate::storage::now_ms;
+
+/// Waits until the records below `end` are flushed. The number of threads per disk is limited, so
+/// that a slow disk does not delay flushes to others.
+pub(crate) async fn flush(partition: Arc<Partition>, end: i64) -> Result<(), ErrorCode> {
+    let directory = partition.directory.clone();
+    let permit = directory.flushes.acquire().await;
+    let _permit = permit.map_err(|_| ErrorCode::UNKNOWN_SERVER_ERROR)?;
+    if directory.access(async { partition.is_flushed(end) }).await {
+        return Ok(());
+    }
+    let sync = move || (now_ms(), partition.sync(), partition);
+    let register = |(now, synced, partition): (i64, Result<_, ErrorCode>, Arc<Partition>)| {
+        if let Some(flush) = synced? {
+            partition.register_flush(&flush, now)?;
+        }
+        // A log that is being closed or deleted was not flushed here.
+        partition.offsets().map(drop).ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)
+    };
+    spawn_blocking_steps(sync, register).await.unwrap_or(Err(ErrorCode::UNKNOWN_SERVER_ERROR))
+}
 
 impl Partition {
     /// Whether the records below `end` are flushed.
@@ -19,21 +43,13 @@ impl Partition {
         is_flushed
     }
 
-    /// Schedules the write-back of what an append has added to the partition's log. `lag_bytes`
-    /// estimates how much more its leader has.
-    pub(super) fn write_back(&self, log: &mut Log, lag_bytes: u64) {
-        if let Some(part) = log.take_write_back(self.cluster.write_back_bytes) {
-            self.directory.write_back.add(part.followed_by(lag_bytes));
-        }
-    }
-
     /// Flushes all current records. Blocks, but the log can be used meanwhile.
     pub(crate) fn flush(&self, now: i64) -> Result<(), ErrorCode> {
         self.sync()?.map_or(Ok(()), |flush| self.register_flush(&flush, now))
     }
 
     /// The first step of a flush: waits for the disk without the lock. `None` if there is no log.
-    pub(in crate::storage) fn sync(&self) -> Result<Option<FlushHandle>, ErrorCode> {
+    fn sync(&self) -> Result<Option<FlushHandle>, ErrorCode> {
         let (truncations, flush) = {
             let mut state = self.lock();
             let Some(log) = &mut state.log else {
@@ -50,27 +66,22 @@ impl Partition {
     }
 
     /// The second step of a flush. The log may have grown or been truncated since the first one.
-    pub(in crate::storage) fn register_flush(
-        &self,
-        flush: &FlushHandle,
-        now: i64,
-    ) -> Result<(), ErrorCode> {
+    fn register_flush(&self, flush: &FlushHandle, now: i64) -> Result<(), ErrorCode> {
         if self.directory.is_offline() {
             // After a failed flush, the next one may succeed without having written the data.
             return Err(ErrorCode::KAFKA_STORAGE_ERROR);
         }
         let mut state = self.lock();
-        let Some(log) = &mut state.log else {
+        if state.log.is_none() {
             return Ok(());
-        };
-        let log = self.build(log);
-        let has_closed_segments = log.has_unflushed_segments();
-        log.flushed(flush, now);
-        if has_closed_segments {
-            self.request_listing();
         }
-        state.step(self, Event::Grown);
-        Ok(())
+        state.grow_log(self, |log| {
+            let has_closed_segments = log.has_unflushed_segments();
+            log.flushed(flush, now);
+            if has_closed_segments {
+                self.request_listing();
+            }
+        })
     }
 
     /// Flushes if `flush.messages` or `flush.ms` says so. Blocks.

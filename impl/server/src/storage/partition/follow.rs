@@ -1,16 +1,17 @@
 //! The follower's part of replication: its fetches, and how it applies the responses.
 
-use kraftig_log::{Log, LogError, RemoteState, start_of_batches};
+use kraftig_log::{RemoteState, start_of_batches};
 use kraftig_mutable::mutable;
 use kraftig_spec::partition::{
-    Effect, Event, FetchAnswer, Fetched, Log as _, LogReport, Replica, Request, Role,
-    must_flush_to_report, requests, step,
+    Effect, Event, FetchAnswer, Fetched, LogReport, Replica, Request, Role, must_flush_to_report,
+    requests, step,
 };
 use kraftig_spec::repair::committed_cut;
 use kraftig_spec::types::{NodeId, Offset};
 use kraftig_wire::ErrorCode;
 
 use super::Partition;
+use super::checkpoints::store_starts;
 use crate::storage::now_ms;
 use crate::threads::without_blocking_others;
 use crate::warnings::warn_occasionally;
@@ -67,8 +68,7 @@ impl Partition {
 
     /// Returns the next action for a follower of `leader`.
     pub(crate) fn next_fetch(&self, leader: NodeId) -> Next {
-        let mut state = self.lock();
-        state.trace_log();
+        let state = self.lock();
         let known = state.replica.known();
         let is_follower = *state.replica.role() == Role::Follower && known.leader == Some(leader);
         let Some(log) = state.log.as_ref().filter(|_| is_follower && !self.directory.is_offline())
@@ -149,8 +149,7 @@ impl Partition {
             let lower = || {
                 // A truncation ends lower if the offset is inside of a batch or a hole.
                 let end = self.end_offset().map_or(end, |now| now.min(end));
-                self.directory.lower_checkpoints(self, end)
-                    && (committed <= end || self.directory.lower_high_watermark(self, end))
+                self.lower_checkpoints(end, committed > end)
             };
             // A restart may have failed for lack of the space that the old records still take.
             with_lowered(lower, take)
@@ -158,10 +157,10 @@ impl Partition {
         } else if let Some(start) = start_of_batches(records).filter(|it| *it < answer.offset.0) {
             // The log start offset is inside of this batch. With a recovery point there, a recovery
             // would count the batch as flushed. And only the checkpoint will have that offset.
-            if !without_blocking_others(|| self.directory.store_starts(&[self])) {
+            if !without_blocking_others(|| store_starts(&self.directory, &[self])) {
                 return Err(ErrorCode::KAFKA_STORAGE_ERROR);
             }
-            with_lowered(|| self.directory.lower_recovery_point(self, start), take)
+            with_lowered(|| self.lower_recovery_point(start), take)
         } else {
             take()
         }
@@ -229,71 +228,34 @@ impl Partition {
             return Err(ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE);
         }
         let committed = state.replica.high_watermark();
-        let effects = state.decide(&self.cluster, Event::Fetched(answer));
         let mut taken = Taken { lag_bytes: lag_bytes(answer, records.len()), ..Taken::default() };
-        let mut is_cut = false;
-        for effect in &effects {
-            let Some(log) = state.log.as_mut().map(|log| self.build(log)) else { break };
-            let truncations = log.truncations();
-            let done = match effect {
-                Effect::Append => log.append_as_follower(records, now).map(|appended| {
-                    taken.rolled = appended.rolled;
+        state.step_with_log(self, Event::Fetched(answer), |log, effect| {
+            taken.is_new |= matches!(effect, Effect::Restart(_) | Effect::Bootstrap { .. });
+            match (effect, remote) {
+                (Effect::Append, _) => {
+                    taken.rolled = log.append_as_follower(records, now)?.rolled;
                     self.write_back(log, taken.lag_bytes.unwrap_or_default());
-                }),
-                Effect::StorePurged(purged) => log.store_purged(*purged),
-                Effect::Truncate(end) => store_loss_in_hole(log, *end, committed)
-                    .and_then(|()| log.truncate_to(end.0, now).map(drop)),
-                Effect::Restart(start) => log.restart_at(start.0, now),
-                Effect::Bootstrap { start, end } => {
-                    let Some(remote) = remote else { continue };
-                    log.bootstrap(start.0, end.0, remote, now)
                 }
-                Effect::DeleteBefore(start) => {
-                    taken.starts_at = Some(start.0);
-                    continue;
+                (Effect::StorePurged(purged), _) => log.store_purged(*purged)?,
+                (Effect::Truncate(end), _) => {
+                    if let Some(lost) = log.holes().loss_by_truncation(*end, committed) {
+                        log.set_lost_end(Some(lost.and(log.condition().lost_end)))?;
+                    }
+                    log.truncate_to(end.0, now).map(drop)?;
+                    let (topic, index, end) = (&self.topic, self.index, end.0);
+                    tracing::debug!(name: "truncation", "Truncated {topic}-{index} to offset {end}");
                 }
-                _ => continue,
-            };
-            if let (Effect::Truncate(_), Err(error)) = (effect, &done)
-                && log.truncations() != truncations
-            {
-                // Even after a lack of descriptors: the producers no longer match the records.
-                self.directory.take_offline(error);
+                (Effect::Restart(start), _) => log.restart_at(start.0, now)?,
+                (Effect::Bootstrap { start, end }, Some(remote)) => {
+                    log.bootstrap(start.0, end.0, remote, now)?;
+                }
+                (Effect::DeleteBefore(start), _) => taken.starts_at = Some(start.0),
+                _ => {}
             }
-            let is_new = matches!(effect, Effect::Restart(_) | Effect::Bootstrap { .. });
-            taken.is_new |= is_new;
-            if is_new || matches!(effect, Effect::Truncate(_)) {
-                is_cut = true;
-                // The offset of a waiting consumer may be out of range.
-                self.wake();
-            }
-            if let Err(error) = done {
-                state.decide(&self.cluster, Event::NotAppended);
-                return Err(self.failed(error));
-            }
-            if let Effect::Truncate(end) = effect {
-                let (topic, index, end) = (&self.topic, self.index, end.0);
-                tracing::debug!(name: "truncation", "Truncated {topic}-{index} to offset {end}");
-            }
-        }
-        state.trace_log();
-        if state.view().end() < state.replica.high_watermark() {
-            // Truncation removes whole batches, so the log may be shorter than requested.
-            state.decide(&self.cluster, Event::NotAppended);
-        }
-        state.apply_effects(self, &effects);
-        if is_cut {
-            self.notice_changes(state);
-        }
+            Ok(())
+        })?;
         Ok(taken)
     }
-}
-
-fn store_loss_in_hole(log: &mut Log, end: Offset, committed: Offset) -> Result<(), LogError> {
-    let Some(lost) = log.holes().loss_by_truncation(end, committed) else { return Ok(()) };
-    let earlier = log.condition().lost_end;
-    log.set_lost_end(Some(lost.and(earlier)))?;
-    Ok(())
 }
 
 /// Estimates the size of the committed records after those of a response, which have `bytes`.

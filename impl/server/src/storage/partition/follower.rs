@@ -5,7 +5,7 @@ use kraftig_spec::partition::lag::Seen;
 use kraftig_spec::repair::Repeats;
 use kraftig_spec::types::{NodeId, Offset};
 
-use crate::storage::shared::cluster::Cluster;
+use crate::storage::shared::Cluster;
 
 /// Stands for an unknown broker epoch or log start offset.
 pub(super) const UNKNOWN: i64 = -1;

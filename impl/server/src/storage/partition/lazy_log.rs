@@ -13,6 +13,8 @@ use kraftig_spec::producer::Producers;
 use kraftig_spec::tiering::Lineage;
 use kraftig_spec::types::TopicId;
 
+use super::GuardedLog;
+
 /// The log of a replica. Methods with the names of those of [`Log`] have the same results, and do
 /// not build it. The exception is [`start_offset`](Self::start_offset).
 #[derive(Debug)]
@@ -20,24 +22,20 @@ pub(in crate::storage) enum LazyLog {
     /// The arguments of [`Log::empty`], except those that follow from the partition.
     Empty { epoch: Option<i32>, config: Arc<LogConfig>, created_at: i64 },
     Built {
-        log: Box<Log>,
+        log: Box<GuardedLog>,
         /// See [`stored_start`](Self::stored_start).
         stored_start: i64,
     },
 }
 
 impl From<Log> for LazyLog {
+    /// Wraps a log whose current start offset is durable.
     fn from(log: Log) -> Self {
-        Self::opened(Box::new(log))
+        Self::Built { stored_start: log.log_start(), log: Box::new(GuardedLog::new(log)) }
     }
 }
 
 impl LazyLog {
-    /// Wraps a log whose current start offset is durable.
-    pub(in crate::storage) fn opened(log: Box<Log>) -> Self {
-        Self::Built { stored_start: log.log_start(), log }
-    }
-
     /// Creates an empty log, like [`Log::create`].
     pub(in crate::storage) fn create(
         directory: &Path,
@@ -54,7 +52,7 @@ impl LazyLog {
         &mut self,
         topic_id: TopicId,
         directory: impl FnOnce() -> PathBuf,
-    ) -> &mut Log {
+    ) -> &mut GuardedLog {
         if let Self::Empty { epoch, config, created_at } = self {
             *self = Log::empty(directory(), topic_id, *epoch, config.clone(), *created_at).into();
         }
@@ -67,32 +65,32 @@ impl LazyLog {
             Self::Empty { epoch, config, created_at } => {
                 Log::empty(directory(), topic_id, epoch, config, created_at)
             }
-            Self::Built { log, .. } => *log,
+            Self::Built { log, .. } => log.into_log(),
         }
     }
 
-    pub(in crate::storage) fn built(&self) -> Option<&Log> {
+    pub(super) fn built(&self) -> Option<&Log> {
         match self {
             Self::Empty { .. } => None,
             Self::Built { log, .. } => Some(log),
         }
     }
 
-    pub(in crate::storage) fn built_mut(&mut self) -> Option<&mut Log> {
+    pub(super) fn built_mut(&mut self) -> Option<&mut GuardedLog> {
         match self {
             Self::Empty { .. } => None,
             Self::Built { log, .. } => Some(log),
         }
     }
 
-    pub(in crate::storage) fn config(&self) -> &LogConfig {
+    pub(super) fn config(&self) -> &LogConfig {
         match self {
             Self::Empty { config, .. } => config,
             Self::Built { log, .. } => log.config(),
         }
     }
 
-    pub(in crate::storage) fn set_config(&mut self, new: Arc<LogConfig>) {
+    pub(super) fn set_config(&mut self, new: Arc<LogConfig>) {
         match self {
             Self::Empty { config, .. } => *config = new,
             Self::Built { log, .. } => log.set_config(new),
@@ -100,17 +98,17 @@ impl LazyLog {
     }
 
     /// Returns the log start offset. In a tiered log it may be below the files.
-    pub(in crate::storage) fn start_offset(&self) -> i64 {
+    pub(super) fn start_offset(&self) -> i64 {
         self.built().map_or(0, Log::log_start)
     }
 
     /// Returns the first offset on the disk.
-    pub(in crate::storage) fn local_start(&self) -> i64 {
+    pub(super) fn local_start(&self) -> i64 {
         self.built().map_or(0, Log::start_offset)
     }
 
     /// Returns `None` if the log is not built.
-    pub(in crate::storage) fn lineage(&self) -> Option<Lineage<'_>> {
+    pub(super) fn lineage(&self) -> Option<Lineage<'_>> {
         self.built().map(Log::lineage)
     }
 
@@ -128,11 +126,11 @@ impl LazyLog {
         }
     }
 
-    pub(in crate::storage) fn end_offset(&self) -> i64 {
+    pub(super) fn end_offset(&self) -> i64 {
         self.built().map_or(0, Log::end_offset)
     }
 
-    pub(in crate::storage) fn flushed_offset(&self) -> i64 {
+    pub(super) fn flushed_offset(&self) -> i64 {
         self.built().map_or(0, Log::flushed_offset)
     }
 
@@ -140,15 +138,15 @@ impl LazyLog {
         self.built_mut().map_or(high_watermark, |log| log.last_stable_offset(high_watermark))
     }
 
-    pub(in crate::storage) fn size(&self) -> u64 {
+    pub(super) fn size(&self) -> u64 {
         self.built().map_or(0, Log::size)
     }
 
-    pub(in crate::storage) fn truncations(&self) -> u64 {
+    pub(super) fn truncations(&self) -> u64 {
         self.built().map_or(0, Log::truncations)
     }
 
-    pub(in crate::storage) fn purged(&self) -> Purged {
+    pub(super) fn purged(&self) -> Purged {
         self.built().map_or(Purged::NOTHING, Log::purged)
     }
 
@@ -156,12 +154,12 @@ impl LazyLog {
         self.built().is_some_and(|log| log.flush_due(now))
     }
 
-    pub(in crate::storage) fn producers(&self) -> &Producers {
+    pub(super) fn producers(&self) -> &Producers {
         static NONE: Producers = Producers::new();
         self.built().map_or(&NONE, Log::producers)
     }
 
-    pub(in crate::storage) fn epoch_boundaries(&self) -> Cow<'_, [(i32, i64)]> {
+    pub(super) fn epoch_boundaries(&self) -> Cow<'_, [(i32, i64)]> {
         match self {
             Self::Empty { epoch, .. } => epoch.iter().map(|epoch| (*epoch, 0)).collect(),
             Self::Built { log, .. } => log.epoch_boundaries().into(),

@@ -2,6 +2,7 @@
 //! changes.
 
 mod append;
+mod checkpoints;
 mod compact;
 mod consume;
 mod damage;
@@ -10,6 +11,7 @@ mod figures;
 mod flush;
 mod follow;
 mod follower;
+mod guarded_log;
 mod lazy_log;
 mod lead;
 pub(super) mod observe;
@@ -21,7 +23,7 @@ mod repair;
 mod start;
 mod throttled;
 mod tiers;
-pub(super) mod trace;
+mod trace;
 pub(super) mod validate;
 mod verify;
 mod view;
@@ -41,29 +43,30 @@ use kraftig_spec::partition::{self, Effect, Event, Known, NotWritable, Replica, 
 use kraftig_spec::types::{Epoch, NodeId, Offset, TopicId};
 use kraftig_wire::ErrorCode;
 
-use crate::storage::directories::location::Location;
+use crate::storage::directories::{Location, Name, Offsets};
 use crate::storage::now_ms;
-use crate::storage::partition::trace::Traced;
-use crate::storage::shared::cluster::{Cluster, Key};
-use crate::storage::shared::topic_config::TopicConfig;
-use crate::storage::shared::traffic::Traffic;
+use crate::storage::shared::{Cluster, Key, TopicConfig, Traffic};
 use crate::threads::wait;
 use crate::warnings::warn_occasionally;
 
 pub(crate) use append::{Appended, Offered, Source};
+pub(super) use checkpoints::{write_checkpoints, write_start_offsets};
 pub(crate) use delayed_produce::Commit;
 use delayed_produce::DelayedProduces;
 use figures::LastFigures;
 pub(crate) use figures::{Extent, Figures};
+pub(crate) use flush::flush;
 pub(crate) use follow::{FetchPosition, Next, Taken};
 use follower::Follower;
+use guarded_log::GuardedLog;
 pub(super) use lazy_log::LazyLog;
 pub(crate) use lead::ReplicaFetch;
 pub(crate) use read::{Readable, Visible, Wanted};
 pub(super) use relocate::Switch;
 pub(crate) use remote::{Aborts, Located};
+use trace::Traced;
 pub(super) use verify::unreadable_segment;
-pub(super) use view::View;
+use view::View;
 pub(crate) use waiters::Waiter;
 use waiters::Waiters;
 
@@ -96,7 +99,7 @@ struct State {
     log: Option<LazyLog>,
     config: Arc<TopicConfig>,
     /// The replication state: the leader, the ISR and the high watermark. Until the log is built,
-    /// it is [shared](crate::storage::shared::shared_replicas) with other partitions.
+    /// it is shared with other partitions.
     replica: Arc<Replica>,
     /// The followers since this node became the leader, including those that have not fetched yet.
     followers: Box<[Follower]>,
@@ -117,14 +120,6 @@ pub(crate) struct Leadership {
     pub(crate) leader: Option<NodeId>,
     /// The leader epoch.
     pub(crate) epoch: i32,
-}
-
-/// The offsets of a partition that are written to checkpoints.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Offsets {
-    pub(crate) start: i64,
-    pub(crate) high_watermark: i64,
-    pub(crate) flushed: i64,
 }
 
 /// Converts the metadata of a partition for its replicas.
@@ -157,7 +152,14 @@ impl Partition {
             log.as_ref().map_or(0, |log| high_watermark.clamp(log.local_start(), log.end_offset()));
         let replica = Replica::new(cluster.node_id, Offset(high_watermark));
         let traced = cluster.tracer.get().map(|tracer| {
-            tracer.open((topic, index), directory.id, log.as_mut(), &replica, config.compacted)
+            Traced::open(
+                tracer,
+                (topic, index),
+                directory.id,
+                log.as_mut(),
+                &replica,
+                config.compacted,
+            )
         });
         let state = State {
             log,
@@ -185,6 +187,11 @@ impl Partition {
 
     pub(crate) fn key(&self) -> Key {
         (self.topic_id, self.index)
+    }
+
+    /// Returns the name under which the checkpoints have it.
+    pub(super) fn name(&self) -> Name {
+        (self.topic.clone(), self.index)
     }
 
     /// Locks the state. No method panics while it holds the lock, and the log would be intact after
@@ -244,12 +251,12 @@ impl Partition {
         self.directory.path.join(replica_name(&self.topic, self.index))
     }
 
-    fn build<'a>(&self, log: &'a mut LazyLog) -> &'a mut Log {
+    fn build<'a>(&self, log: &'a mut LazyLog) -> &'a mut GuardedLog {
         log.build(self.topic_id, || self.path())
     }
 
-    /// Returns the log in order to change it, unless its log directory is offline.
-    fn log<'a>(&self, log: &'a mut Option<LazyLog>) -> Result<&'a mut Log, ErrorCode> {
+    /// Returns the log, which is built if necessary, unless its log directory is offline.
+    fn log<'a>(&self, log: &'a mut Option<LazyLog>) -> Result<&'a mut GuardedLog, ErrorCode> {
         self.lazy_log(log).map(|log| self.build(log))
     }
 
@@ -261,8 +268,13 @@ impl Partition {
         log.as_mut().ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)
     }
 
-    /// Returns the log in order to change it, if this node is the leader.
-    fn leader_log<'a>(&self, state: &'a mut State) -> Result<&'a mut Log, ErrorCode> {
+    /// Returns the log, unless it is not built or its log directory is offline.
+    fn built_log<'a>(&self, log: &'a mut Option<LazyLog>) -> Option<&'a mut GuardedLog> {
+        self.lazy_log(log).ok()?.built_mut()
+    }
+
+    /// Returns the log, if this node is the leader.
+    fn leader_log<'a>(&self, state: &'a mut State) -> Result<&'a mut GuardedLog, ErrorCode> {
         let log = self.lazy_log(&mut state.log)?;
         if !state.replica.is_leader() {
             return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
@@ -330,16 +342,14 @@ impl Partition {
 
     /// Calls `work` with the log and the high watermark. Returns `None` if there is no log, if it
     /// is empty and [not built](LazyLog) yet, or if its directory is offline.
-    pub(crate) fn with_log<T>(&self, work: impl FnOnce(&mut Log, i64) -> T) -> Option<T> {
+    pub(crate) fn with_log<T>(&self, work: impl FnOnce(&mut GuardedLog, i64) -> T) -> Option<T> {
         let mut guard = self.lock();
         let high_watermark = guard.high_watermark();
-        let log = guard.log.as_mut().filter(|_| !self.directory.is_offline())?;
-        Some(work(log.built_mut()?, high_watermark))
+        Some(work(self.built_log(&mut guard.log)?, high_watermark))
     }
 
     pub(crate) fn offsets(&self) -> Option<Offsets> {
-        let mut state = self.lock();
-        state.trace_existing_log();
+        let state = self.lock();
         let log = state.log.as_ref()?;
         Some(Offsets {
             start: log.start_offset(),
@@ -372,7 +382,7 @@ impl Partition {
     /// Flushes and closes the log. Returns the offsets for the checkpoints.
     pub(crate) fn close(&self, now: i64) -> Option<Offsets> {
         let offsets = self.offsets()?;
-        let log = self.remove_log(State::trace_log)?;
+        let log = self.remove_log(|_| {})?;
         let end = log.end_offset();
         if self.directory.is_offline() {
             return None;
@@ -381,7 +391,7 @@ impl Partition {
             // Also if only one segment is to blame: the log may not be flushed.
             self.directory.note_failure();
             // Without its recovery point, the next start would take damage for a torn write.
-            self.directory.preserve_checkpoints(self.topic.clone(), self.index);
+            self.directory.checkpoints().preserve(self.name());
             self.failed(e);
             return None;
         }
@@ -406,12 +416,12 @@ impl Partition {
 
     /// Removes the log from the partition in order to delete it, and wakes all waiting requests.
     pub(crate) fn take_log(&self) -> Option<Log> {
-        self.remove_log(|state| state.traced.iter().for_each(|traced| traced.deleted()))
+        self.remove_log(Traced::deleted)
     }
 
-    fn remove_log(&self, trace: impl FnOnce(&mut State)) -> Option<Log> {
+    fn remove_log(&self, trace: fn(&Traced)) -> Option<Log> {
         let mut state = self.lock();
-        trace(&mut state);
+        state.traced.as_deref().inspect(|traced| trace(traced));
         state.delayed.fail();
         self.wake();
         state.log.take().map(|log| log.into_log(self.topic_id, || self.path()))
@@ -477,31 +487,6 @@ impl State {
     fn count_isr_change(&self, before: &[NodeId], cluster: &Cluster) {
         if self.replica.is_leader() {
             cluster.isr_changes.count(before, self.replica.known());
-        }
-    }
-
-    /// Traces a change of the log without a step, before it becomes visible to others.
-    fn trace_log(&mut self) {
-        if let Some(traced) = &mut self.traced {
-            traced.look_at_settings(&self.config, self.log.as_ref());
-            traced.look_at(self.log.as_mut(), &self.replica, self.config.compacted, false);
-            traced.write();
-        }
-    }
-
-    /// Like [`trace_log`](Self::trace_log), for callers that also run after the log is closed.
-    fn trace_existing_log(&mut self) {
-        if self.log.is_some() {
-            self.trace_log();
-        }
-    }
-
-    /// Traces the log before retention is applied at the time `now`.
-    fn trace_segments(&mut self, now: i64) {
-        self.trace_existing_log();
-        let log = self.log.as_ref().and_then(LazyLog::built);
-        if let (Some(traced), Some(log)) = (&self.traced, log) {
-            traced.look_at_segments(log, self.replica.high_watermark(), now);
         }
     }
 

@@ -15,7 +15,7 @@ use kraftig_wire::batch::BatchError;
 
 use super::lead::code;
 use super::{LazyLog, Partition, State};
-use crate::storage::shared::remote_reads::{Generation, Query};
+use crate::storage::shared::{Generation, Query};
 
 /// The result of a search by time. The inner error is a record that is too large.
 type Searched = Result<Result<Option<TimestampedOffset>, BatchError>, LogError>;
@@ -266,7 +266,6 @@ impl Partition {
         reader: Reader,
         epoch: Option<i32>,
     ) -> Result<(&'a mut LazyLog, Ends), ErrorCode> {
-        state.trace_log();
         if !self.directory.is_offline() {
             state.replica.serves(reader, epoch.map(Epoch)).map_err(code)?;
         }

@@ -1,4 +1,4 @@
-//! The partition's part of a [move](crate::storage::hosting::moves) to another log directory.
+//! The partition's part of a move to another log directory.
 
 use std::io::ErrorKind;
 use std::path::PathBuf;
@@ -8,8 +8,8 @@ use kraftig_log::copy::{LogCopy, MAX_STEP_BYTES, MoveError};
 use kraftig_log::disk::DiskError;
 use kraftig_spec::partition::Event;
 
-use super::{LazyLog, Offsets, Partition};
-use crate::storage::directories::directory::LogDirectory;
+use super::{LazyLog, Partition};
+use crate::storage::directories::{LogDirectory, Offsets};
 
 /// The result of an attempt to switch to a copy.
 #[derive(Debug)]
@@ -68,24 +68,26 @@ impl Partition {
     ) -> Result<Switch, MoveError> {
         let mut guard = self.lock();
         let state = &mut *guard;
-        state.trace_log();
         let Ok(log) = self.log(&mut state.log) else { return Ok(Switch::NotYet) };
         if log.truncations() != truncations || log.bytes_to_copy(copy) > MAX_STEP_BYTES.into() {
             return Ok(Switch::NotYet);
         }
-        let moved = log.move_to(copy);
-        if let Some(traced) = &mut state.traced {
-            traced.moved(log.truncations());
-        }
-        if let Err(MoveError::Interrupted(error)) = &moved {
-            // Under the lock, so that no record is appended that the copy lacks.
-            self.directory.take_offline(error);
-        }
+        // The caller decides which of the two directories an error concerns.
+        let moved = state.change_traced_log(self, |log, traced| {
+            let moved = log.move_to(copy);
+            match &moved {
+                Ok(_) => self.directory.set(target),
+                // Under the lock, so that no record is appended that the copy lacks.
+                Err(MoveError::Interrupted(error)) => self.directory.take_offline(error),
+                Err(MoveError::NotMoved(_)) => {}
+            }
+            if let Some(traced) = traced {
+                traced.moved(log.truncations(), moved.is_ok().then_some(target.id));
+            }
+            Ok(moved)
+        });
+        let Ok(moved) = moved else { return Ok(Switch::NotYet) };
         let old = moved?;
-        self.directory.set(target);
-        if let Some(traced) = &state.traced {
-            traced.switched_to(target.id);
-        }
         state.step(self, Event::Grown);
         Ok(Switch::Done(old))
     }

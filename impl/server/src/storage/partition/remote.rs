@@ -10,7 +10,7 @@ use kraftig_spec::types::Offset;
 use kraftig_wire::ErrorCode;
 
 use super::{LazyLog, Partition, State};
-use crate::storage::shared::remote_reads::{Download, Generation, Window};
+use crate::storage::shared::{Download, Generation, Window};
 
 /// A download serves consumers, also on a follower.
 const DOWNLOADER: Reader = Reader { isolation: Isolation::Uncommitted, may_follow: true };

@@ -9,7 +9,7 @@ use kraftig_wire::ErrorCode;
 use tokio::sync::oneshot;
 
 use super::{Partition, Wanted};
-use crate::storage::shared::remote_reads::Search;
+use crate::storage::shared::Search;
 
 type Found = Result<Option<TimestampedOffset>, ErrorCode>;
 

@@ -9,12 +9,13 @@ use kraftig_spec::cleanup::Purged;
 use kraftig_spec::controller::Image;
 use kraftig_spec::partition::{Effect, Event};
 use kraftig_spec::repair::round::{self, Round, Situation};
+use kraftig_spec::repair::trace::{Line, RoundStep};
 use kraftig_spec::repair::{Holes, LostEnd, Remedy};
 use kraftig_spec::types::{Epoch, NodeId, Offset};
 use kraftig_wire::ErrorCode;
 
-use super::{LazyLog, Partition, State};
-use crate::storage::directories::brake::Brake;
+use super::{Partition, State};
+use crate::storage::directories::Brake;
 use crate::storage::now_ms;
 use crate::warnings::warn_occasionally;
 
@@ -83,17 +84,18 @@ impl Partition {
         image: &Image,
         event: round::Event,
     ) -> round::Effect {
-        let known = self.lock().replica.known().clone();
+        let state = &mut *self.lock();
+        let (known, can_resign) = (state.replica.known(), image.has_directory_assignment());
         let mut unfenced = known.replicas.clone();
         unfenced.retain(|id| image.brokers.get(id).is_some_and(|broker| !broker.fenced));
-        let situation = Situation {
-            id: self.cluster.node_id,
-            holes: &self.with_log(|log, _| log.holes().clone()).unwrap_or(Holes::NONE),
-            known: &known,
-            unfenced: &unfenced,
-            can_resign: image.has_directory_assignment(),
-        };
-        round::step(round, &situation, event)
+        let (log, none) = (self.built_log(&mut state.log), Holes::NONE);
+        let (id, holes) = (self.cluster.node_id, log.as_ref().map_or(&none, |log| log.holes()));
+        let situation = Situation { id, holes, known, unfenced: &unfenced, can_resign };
+        let effect = round::step(round, &situation, event.clone());
+        if let Some(traced) = state.traced.as_mut().filter(|_| log.is_some()) {
+            traced.write_repair(Line::Round(RoundStep { unfenced, can_resign, event, effect }));
+        }
+        effect
     }
 
     /// Begins to fill the part of `hole` in its first segment. `None` if that is no hole any more.
@@ -158,16 +160,16 @@ impl Partition {
             self.flush(now)?;
         }
         let offsets = patched.offsets();
-        let mut state = self.lock();
-        state.trace_existing_log();
-        let applied = self.log(&mut state.log)?.apply_patch(patched, now);
-        if let (Ok(true), Some(traced)) = (&applied, &mut state.traced) {
-            traced.patched(offsets.clone(), donor);
-        }
-        state.trace_condition();
-        drop(state);
-        self.damage_repaired();
-        if !applied.map_err(|error| self.failed(error))? {
+        let is_applied = self.lock().change_traced_log(self, |log, traced| {
+            let is_applied = log.apply_patch(patched, now)?;
+            if let Some(traced) = traced.filter(|_| is_applied) {
+                traced.patched(offsets.clone(), donor);
+            }
+            Ok(is_applied)
+        });
+        // The repaired segment is not in the manifest yet.
+        self.request_listing();
+        if !is_applied? {
             return Err(ErrorCode::OPERATION_NOT_ATTEMPTED);
         }
         // The manifest lists only verified segments. After an error, the first read repeats this.
@@ -183,23 +185,20 @@ impl Partition {
         if offsets.is_empty() || lost.as_ref() != Some(offsets) {
             return Err(ErrorCode::INVALID_REQUEST);
         }
-        log.set_lost_end(None).map_err(|error| self.failed(error))?;
-        if let Some(traced) = &mut state.traced {
-            traced.patched(offsets.clone(), None);
-        }
-        state.trace_condition();
-        drop(state);
-        self.damage_repaired();
-        Ok(())
+        state.change_traced_log(self, |log, traced| {
+            log.set_lost_end(None)?;
+            if let Some(traced) = traced {
+                traced.patched(offsets.clone(), None);
+            }
+            Ok(())
+        })
     }
 
     /// Sets all records aside, and starts an empty log at the leader's log start offset. Fails
     /// unless the replica follows in this leader epoch, outside the ISR.
     pub(crate) fn copy_again(&self, epoch: Epoch, start: i64) -> Result<(), ErrorCode> {
         let lower = || {
-            let is_lowered = self.directory.lower_checkpoints(self, start)
-                && self.directory.lower_high_watermark(self, start);
-            if is_lowered { Ok(()) } else { Err(ErrorCode::KAFKA_STORAGE_ERROR) }
+            self.lower_checkpoints(start, true).then_some(()).ok_or(ErrorCode::KAFKA_STORAGE_ERROR)
         };
         self.lock().check_may_copy(epoch)?;
         let now = now_ms();
@@ -210,7 +209,6 @@ impl Partition {
         if self.with_log(|log, _| log.condition().lost_end.is_some()) == Some(true) {
             self.notice_lost_end();
         }
-        self.damage_repaired();
         restarted?;
         self.remove_deleted();
         // Housekeeping may have written the checkpoints in between.
@@ -227,39 +225,29 @@ impl Partition {
         let mut guard = self.lock();
         let state = &mut *guard;
         state.check_may_copy(epoch)?;
-        state.trace_existing_log();
         let committed = state.replica.high_watermark();
-        let log = self.log(&mut state.log)?;
-        let offsets = log.start_offset()..log.end_offset();
-        log.keep_cut(copy, now).map_err(|error| self.failed(error))?;
+        let earlier = state.change_traced_log(self, |log, traced| {
+            log.keep_cut(copy, now)?;
+            if let Some(traced) = traced {
+                traced.set_aside(log.start_offset()..log.end_offset());
+            }
+            Ok(log.condition().lost_end)
+        })?;
         // A request of the leader to add this replica to the ISR may still be under way.
-        let lost = LostEnd { committed }.and(log.condition().lost_end);
-        log.set_lost_end(Some(lost)).map_err(|error| self.failed(error))?;
-        if let Some(traced) = &mut state.traced {
-            traced.set_aside(offsets);
-        }
-        state.trace_condition();
+        state.store_lost_end(self, Some(LostEnd { committed }.and(earlier)))?;
         state.step(self, Event::Withhold(true));
-        let effects = state.decide(&self.cluster, Event::CopyAgain(Offset(start)));
-        if effects.contains(&Effect::Restart(Offset(start))) {
+        state.step_with_log(self, Event::CopyAgain(Offset(start)), |log, effect| {
+            let Effect::Restart(Offset(start)) = *effect else { return Ok(()) };
             tracing::warn!(
                 "Copying {}-{} again from its leader. Its damaged records cannot be replaced one \
                  by one, because the replicas were compacted differently",
                 self.topic,
                 self.index
             );
-            let restarted = self.log(&mut state.log)?.restart_at(start, now);
-            self.wake();
-            if let Err(error) = restarted {
-                state.decide(&self.cluster, Event::NotAppended);
-                return Err(self.failed(error));
-            }
-            // The fetcher has to request the new end of the log.
-            self.cluster.to_follow.add(self.key());
-        }
-        state.trace_log();
-        state.trace_condition();
-        state.apply_effects(self, &effects);
+            log.restart_at(start, now)
+        })?;
+        // The fetcher has to request the new end of the log.
+        self.cluster.to_follow.add(self.key());
         Ok(())
     }
 }
@@ -267,13 +255,5 @@ impl Partition {
 impl State {
     fn check_may_copy(&self, epoch: Epoch) -> Result<(), ErrorCode> {
         self.replica.may_copy_again(epoch).then_some(()).ok_or(ErrorCode::OPERATION_NOT_ATTEMPTED)
-    }
-
-    /// Traces the damage of the log after a change.
-    fn trace_condition(&mut self) {
-        let log = self.log.as_ref().and_then(LazyLog::built);
-        if let (Some(traced), Some(log)) = (&mut self.traced, log) {
-            traced.damaged(log.holes(), log.condition());
-        }
     }
 }

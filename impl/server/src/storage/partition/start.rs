@@ -6,7 +6,7 @@ use kraftig_spec::partition::Role;
 use kraftig_spec::types::Offset;
 use kraftig_wire::ErrorCode;
 
-use super::{LazyLog, Partition, State};
+use super::{Partition, State};
 use crate::warnings::warn_occasionally;
 
 /// How far the clock of a producer may be ahead without a warning.
@@ -21,26 +21,22 @@ impl Partition {
     pub(crate) fn clean(&self, now: i64, forget_producers_before: i64) {
         // An earlier attempt may have failed.
         self.drop_remote_part(now);
-        let expires = self.with_log(|log, high_watermark| {
-            log.prepare_to_expire(high_watermark, now).is_ok_and(|count| count > 0)
+        // An error occurs again below.
+        let expires = self.change_built_log(|log, high_watermark| {
+            Ok(log.prepare_to_expire(high_watermark, now).is_ok_and(|count| count > 0))
         });
         // The remaining records have to be flushed before any are deleted. This happens without the
         // lock. If it fails, either the directory is offline, or there is no disk space for indexes
         // and the deletion frees some.
-        if expires == Some(true) {
+        if expires == Some(Ok(true)) {
             let _ = self.flush(now);
         }
         let mut guard = self.lock();
         let state = &mut *guard;
-        state.trace_segments(now);
         let high_watermark = state.high_watermark();
-        let Some(log) = self.lazy_log(&mut state.log).ok().and_then(LazyLog::built_mut) else {
-            return;
-        };
-        let producers = log.producers().len();
-        log.expire_producers(forget_producers_before);
-        if let Some(traced) = state.traced.as_ref().filter(|_| log.producers().len() < producers) {
-            traced.producers_expired(forget_producers_before);
+        let Some(log) = self.built_log(&mut state.log) else { return };
+        if let Some(traced) = &state.traced {
+            traced.look_at_segments(log, Offset(high_watermark), now);
         }
         // Ended transactions are otherwise removed only by reads, which a follower may not have.
         log.last_stable_offset(high_watermark);
@@ -53,22 +49,17 @@ impl Partition {
                 (timestamp - now) / 1000
             );
         }
-        let raised = log.raise_past_expired(high_watermark, now);
-        let has_expired = matches!(raised, Ok(1..));
-        match raised {
-            Ok(0) => {}
-            Ok(count) => {
-                tracing::info!("{}-{}: deleted {count} expired segments", self.topic, self.index);
-                // A fetch may wait for a deleted offset, and the last stable offset may have moved.
-                self.wake();
+        let raised = state.change_traced_log(self, |log, traced| {
+            let producers = log.producers().len();
+            log.expire_producers(forget_producers_before);
+            if let Some(traced) = traced.filter(|_| log.producers().len() < producers) {
+                traced.producers_expired(forget_producers_before);
             }
-            Err(e) => {
-                self.failed(e);
-            }
-        }
-        self.notice_changes(state);
+            log.raise_past_expired(high_watermark, now)
+        });
         drop(guard);
-        if has_expired {
+        if let Ok(count @ 1..) = raised {
+            tracing::info!("{}-{}: deleted {count} expired segments", self.topic, self.index);
             // An error has been logged, and the next call tries again.
             let _ = self.delete_before_start(now);
         } else {
@@ -77,7 +68,7 @@ impl Partition {
     }
 
     /// Writes a raised log start offset to the manifest, without the lock. Blocks.
-    pub(in crate::storage) fn write_start(&self) -> Result<(), ErrorCode> {
+    pub(super) fn write_start(&self) -> Result<(), ErrorCode> {
         let write = self.lock().built_log().and_then(Log::start_write);
         match write.map(ManifestWrite::run) {
             // The partition may have been deleted or moved, and its directory renamed.
@@ -90,9 +81,9 @@ impl Partition {
     /// Blocks.
     pub(super) fn delete_before_start(&self, now: i64) -> Result<(), ErrorCode> {
         self.write_start()?;
-        let deleted = self.with_log(|log, _| log.delete_before_start(now));
+        let deleted = self.change_built_log(|log, _| log.delete_before_start(now));
         self.remove_deleted();
-        deleted.unwrap_or(Ok(())).map_err(|error| self.failed(error))
+        deleted.unwrap_or(Ok(()))
     }
 
     /// Deletes the files of removed segments. Runs without the lock, because large files take long.
@@ -118,36 +109,16 @@ impl Partition {
             // The next leader sends its own log start offset.
             return Ok(());
         }
-        let log = self.log(&mut state.log)?;
-        let before = log.log_start();
-        let advanced = log.raise_start(offset, now);
-        if log.log_start() > before {
-            self.wake();
-        }
+        self.lazy_log(&mut state.log)?;
+        let raised = state.change_log(self, |log| log.raise_start(offset, now));
         drop(guard);
-        let deleted = self.delete_before_start(now);
-        advanced.map_err(|error| self.failed(error)).and(deleted)
+        raised.and(self.delete_before_start(now))
     }
 
     /// Whether a power loss could lower the log start offset. A follower reports it to its leader
-    /// only after it is [stored](crate::storage::ReplicaManager::persist_starts).
+    /// only after it is stored in the checkpoint.
     pub(crate) fn has_unstored_start(&self) -> bool {
         self.lock().log.as_ref().is_some_and(|log| log.stored_start() < log.start_offset())
-    }
-
-    /// Notes that the checkpoint has this log start offset. Called under the lock of its file.
-    pub(in crate::storage) fn set_stored_start(&self, offset: i64) {
-        if let Some(log) = &mut self.lock().log {
-            log.set_stored_start(offset);
-        }
-    }
-
-    /// Notes that the checkpoint is lowered to `offset`, if it is higher. Called under the lock of
-    /// its file.
-    pub(in crate::storage) fn lower_stored_start(&self, offset: i64) {
-        if let Some(log) = &mut self.lock().log {
-            log.set_stored_start(log.stored_start().min(offset));
-        }
     }
 
     /// Returns the log start offset after the deletion of the records below `offset`, or of all
@@ -173,15 +144,10 @@ impl Partition {
         let mut guard = self.lock();
         let state = &mut *guard;
         let offset = self.check_deletion(state, offset)?;
-        let log = self.leader_log(state)?;
-        let advanced = log.raise_start(offset, now);
-        let start = log.log_start();
-        state.trace_log();
-        // A fetch may wait for a deleted offset, and the last stable offset may have moved.
-        self.wake();
+        let start =
+            state.change_log(self, |log| log.raise_start(offset, now).map(|()| log.log_start()));
         drop(guard);
         let deleted = wait_for_disk(|| self.delete_before_start(now));
-        advanced.map_err(|error| self.failed(error))?;
-        deleted.map(|()| start)
+        start.and_then(|start| deleted.map(|()| start))
     }
 }

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use kraftig_host::sync::lock;
-use kraftig_log::{Export, Log, LogError};
+use kraftig_log::Export;
 use kraftig_mutable::mutable;
 use kraftig_spec::tiering::{
     Catalog, Lineage, LocalSegment, Policy, RemoteSegment, Tiers, Upload, start_without_tiering,
@@ -16,7 +16,6 @@ use kraftig_spec::types::Offset;
 use kraftig_wire::ErrorCode;
 
 use super::{LazyLog, Partition, State};
-use crate::storage::ReplicaManager;
 
 /// The progress of a leader's uploads and deletions.
 #[derive(Clone, Copy, Debug, Default)]
@@ -65,19 +64,11 @@ impl Snapshot {
     }
 }
 
-impl ReplicaManager {
-    /// Returns the replicas of tiered topics, in the order of their keys.
-    pub(crate) fn tiered(&self) -> Vec<Arc<Partition>> {
-        let keys = lock(&self.cluster.tiered).clone();
-        self.hosted_partitions(keys)
-    }
-}
-
 #[mutable]
 impl Partition {
     /// Applies local retention. If it `reviews`, it also passes all remote segments to raise the
     /// log start offset, and rolls an expired active segment. Returns whether the log start offset
-    /// has to be [stored](ReplicaManager::persist_starts).
+    /// has to be stored in the checkpoint.
     pub(crate) fn tend_tiers(&self, now: i64, reviews: bool) -> bool {
         if !self.complete_epochs() {
             return false;
@@ -97,25 +88,26 @@ impl Partition {
         let log = state.log.as_ref().and_then(LazyLog::lineage);
         let (Some(catalog), Some(log)) = (self.catalog(state), log) else { return false };
         let Some(epochs) = catalog.completed_epochs(log) else { return true };
-        state.trace_log();
         if let Some(traced) = &mut state.traced {
             traced.completed_epochs(&epochs);
         }
-        self.change_tiers(state, |log| log.set_epochs(epochs))
+        let is_stored = state.change_log(self, |log| log.set_epochs(epochs)).is_ok();
+        // A reader may wait for the remote segments that the epochs select.
+        self.wake();
+        is_stored
     }
 
     /// Raises the log start offset past the records that were deleted in the store.
     fn follow_deletions(&self, now: i64) {
         let mut guard = self.lock();
         let state = &mut *guard;
-        state.trace_existing_log();
         let log = state.log.as_ref().and_then(LazyLog::lineage);
         let (Some(catalog), Some(log)) = (self.catalog(state), log) else { return };
         let Some(start) = catalog.start_after_deletions(log) else { return };
         if let Some(traced) = &mut state.traced {
             traced.start_after_deletions(start);
         }
-        if self.change_tiers(state, |log| log.raise_start(start.0, now)) {
+        if state.change_log(self, |log| log.raise_start(start.0, now)).is_ok() {
             drop(guard);
             self.store_raised_start("its earlier records are deleted in the store", start, now);
         }
@@ -127,7 +119,7 @@ impl Partition {
         let Some(due) = before.tiers().retention_start() else { return };
         if due == before.log.end {
             // Only a complete segment can be deleted. After a failure, the others are.
-            self.change_tiers(&mut self.lock(), |log| log.roll_active(now));
+            let _ = self.lock().change_log(self, |log| log.roll_active(now));
         }
         // After a failure the directory is offline, or it is full and the deletion frees space.
         let _ = self.flush_up_to(due, now);
@@ -138,7 +130,7 @@ impl Partition {
         if let Some(traced) = &mut state.traced {
             traced.remote_retention(&tiers, start);
         }
-        if self.change_tiers(&mut state, |log| log.raise_start(start.0, now)) {
+        if state.change_log(self, |log| log.raise_start(start.0, now)).is_ok() {
             drop(state);
             self.store_raised_start("its earlier records have expired", start, now);
         }
@@ -169,11 +161,11 @@ impl Partition {
             traced.local_expiry(&tiers, expiry);
         }
         if let Some(Offset(start)) = expiry.local_start
-            && self.change_tiers(&mut state, |log| log.raise_local_start(start, now))
+            && state.change_log(self, |log| log.raise_local_start(start, now)).is_ok()
         {
             tracing::debug!("{}-{}: the local log starts at {start}", self.topic, self.index);
         }
-        let has_rolled = rolls && self.change_tiers(&mut state, |log| log.roll_active(now));
+        let has_rolled = rolls && state.change_log(self, |log| log.roll_active(now)).is_ok();
         drop(state);
         // Errors have been logged, and `clean` repeats the deletion.
         let _ = self.delete_before_start(now);
@@ -193,11 +185,10 @@ impl Partition {
         if start <= log.start || self.directory.is_offline() {
             return;
         }
-        state.trace_log();
         if let Some(traced) = &mut state.traced {
             traced.untiered(start);
         }
-        if self.change_tiers(state, |log| log.raise_start(start.0, now)) {
+        if state.change_log(self, |log| log.raise_start(start.0, now)).is_ok() {
             drop(guard);
             self.store_raised_start("its topic is not tiered", start, now);
         }
@@ -242,7 +233,6 @@ impl Partition {
             return Vec::new();
         };
         let state = &mut *self.lock();
-        state.trace_existing_log();
         // After an unclean election, the low watermark of an earlier epoch means other records.
         let still_leads = state.replica.is_leader() && state.epoch() == epoch;
         let log = state.log.as_ref().and_then(LazyLog::lineage).filter(|_| still_leads);
@@ -286,7 +276,7 @@ impl Partition {
         Some(backlog)
     }
 
-    /// Adds the replica to the [tiered](ReplicaManager::tiered) ones, or removes it.
+    /// Adds the replica to the tiered ones of the node, or removes it.
     pub(in crate::storage) fn register_as_tiered(&self, is_tiered: bool) {
         let mut tiered = lock(&self.cluster.tiered);
         if is_tiered {
@@ -318,9 +308,8 @@ impl Partition {
         catalog: Arc<Catalog>,
         now: i64,
     ) -> Option<Snapshot> {
-        state.trace_existing_log();
         let (policy, high_watermark) = (state.config.tiering?, state.replica.high_watermark());
-        let log = self.lazy_log(&mut state.log).ok()?.built_mut()?;
+        let log = self.built_log(&mut state.log)?;
         let retentions = [policy.retention.ms, policy.local_retention.ms];
         let limit_ms = retentions.into_iter().filter(|ms| *ms >= 0).min();
         let expires_before_ms = limit_ms.map_or(i64::MIN, |ms| now.saturating_sub(ms));
@@ -337,22 +326,6 @@ impl Partition {
             last_stable_offset,
             now_ms: now,
         })
-    }
-
-    /// Executes a decision. Returns `false` after an error, which has been logged.
-    fn change_tiers(
-        &self,
-        state: &mut State,
-        change: impl FnOnce(&mut Log) -> Result<(), LogError>,
-    ) -> bool {
-        let Ok(log) = self.log(&mut state.log) else { return false };
-        let changed = change(log).map_err(|error| self.failed(error));
-        state.trace_log();
-        // A hole may be gone with its segment.
-        self.notice_changes(state);
-        // A fetch may wait for a deleted offset, and the last stable offset may have moved.
-        self.wake();
-        changed.is_ok()
     }
 
     /// Writes a raised log start offset to the manifest, and deletes the segments before it.

@@ -3,9 +3,8 @@
 use std::cell::RefCell;
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
-use kraftig_log::{Compacted, Log, LogError, Replacement};
+use kraftig_log::Log;
 use kraftig_spec::cleanup::{Purged, Retention};
 use kraftig_spec::controller::Topic;
 use kraftig_spec::partition::trace::{
@@ -13,92 +12,19 @@ use kraftig_spec::partition::trace::{
 };
 use kraftig_spec::partition::{Effect, Epochs, Event, Log as _, Replica};
 use kraftig_spec::repair::trace::{Damage, Decision, Line as RepairLine};
-use kraftig_spec::repair::{Condition, Containment, Holes, Situation, Verdict};
+use kraftig_spec::repair::{Containment, Situation, Verdict};
 use kraftig_spec::tiering::trace::{Inputs, Line as TieringLine};
 use kraftig_spec::tiering::{LocalExpiry, RemoteSegment, Tiers, Upload};
-use kraftig_spec::trace::{Line, settings};
+use kraftig_spec::trace::settings;
 use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset};
 
 use super::observe::{Replaced, UsedSettings, read_back, used_settings};
-use super::{LazyLog, View};
-use crate::storage::shared::topic_config::TopicConfig;
-use crate::trace::BrokerTrace;
-
-/// The number of the first Produce request that a broker sends to itself. The requests of its
-/// listeners count from 0, and never reach it.
-const FIRST_OWN_WRITE: u64 = 1 << 52;
-
-/// The trace of a node's partitions.
-#[derive(Debug)]
-pub(in crate::storage) struct Tracer {
-    pub(in crate::storage) trace: BrokerTrace,
-    replicas: AtomicU64,
-    pub(in crate::storage) marker_requests: AtomicU64,
-    pub(in crate::storage) own_writes: AtomicU64,
-}
-
-impl Tracer {
-    pub(in crate::storage) fn new(trace: BrokerTrace) -> Self {
-        let own_writes = AtomicU64::new(FIRST_OWN_WRITE);
-        Self { trace, replicas: AtomicU64::new(0), marker_requests: AtomicU64::new(0), own_writes }
-    }
-
-    pub(in crate::storage) fn write(&self, records: impl IntoIterator<Item = TraceRecord>) {
-        self.trace.write_all(|| records.into_iter().map(Line::Partition));
-    }
-
-    pub(in crate::storage) fn next_replica(&self) -> u64 {
-        self.replicas.fetch_add(1, Ordering::Relaxed)
-    }
-
-    /// Starts the trace of a replica, and assigns its number.
-    pub(in crate::storage) fn open(
-        self: &Arc<Self>,
-        (topic, partition): (&Topic, i32),
-        directory: DirectoryId,
-        log: Option<&mut LazyLog>,
-        replica: &Replica,
-        compacted: bool,
-    ) -> Box<Traced> {
-        let number = self.next_replica();
-        let mut traced = Traced {
-            tracer: self.clone(),
-            replica: number,
-            log: None,
-            epochs: Vec::new(),
-            local_start: None,
-            change: None,
-            batches: None,
-            flush_messages: i64::MAX,
-            retention: None,
-            purged: Purged::NOTHING,
-            settings: None,
-            damage: Damage::default(),
-            is_repaired: false,
-        };
-        traced.look_at_damage(log.as_deref());
-        traced.compare(&View::new(log.as_deref(), replica), compacted);
-        let summary = match traced.change.take() {
-            Some(TraceRecord::Log { log, .. }) => log,
-            _ => None,
-        };
-        self.write([TraceRecord::Opened(Opened {
-            replica: number,
-            topic: topic.name.to_string(),
-            topic_id: topic.id,
-            partition,
-            directory,
-            high_watermark: replica.high_watermark(),
-            log: summary,
-        })]);
-        traced.look_at(log, replica, compacted, false);
-        Box::new(traced)
-    }
-}
+use super::{GuardedLog, LazyLog, View};
+use crate::storage::shared::{TopicConfig, Tracer};
 
 /// A replica whose steps are traced.
 #[derive(Debug)]
-pub(in crate::storage) struct Traced {
+pub(super) struct Traced {
     tracer: Arc<Tracer>,
     replica: u64,
     /// The state of the log at the last call of `compare`, with its epochs.
@@ -120,9 +46,53 @@ pub(in crate::storage) struct Traced {
 }
 
 impl Traced {
+    /// Starts the trace of a replica, and assigns its number.
+    pub(super) fn open(
+        tracer: &Arc<Tracer>,
+        (topic, partition): (&Topic, i32),
+        directory: DirectoryId,
+        log: Option<&mut LazyLog>,
+        replica: &Replica,
+        compacted: bool,
+    ) -> Box<Self> {
+        let number = tracer.next_replica();
+        let mut new = Self {
+            tracer: tracer.clone(),
+            replica: number,
+            log: None,
+            epochs: Vec::new(),
+            local_start: None,
+            change: None,
+            batches: None,
+            flush_messages: i64::MAX,
+            retention: None,
+            purged: Purged::NOTHING,
+            settings: None,
+            damage: Damage::default(),
+            is_repaired: false,
+        };
+        new.look_at_damage(log.as_deref());
+        new.compare(&View::new(log.as_deref(), replica), compacted);
+        let summary = match new.change.take() {
+            Some(TraceRecord::Log { log, .. }) => log,
+            _ => None,
+        };
+        tracer.write([TraceRecord::Opened(Opened {
+            replica: number,
+            topic: topic.name.to_string(),
+            topic_id: topic.id,
+            partition,
+            directory,
+            high_watermark: replica.high_watermark(),
+            log: summary,
+        })]);
+        new.look_at(log, replica, compacted, false);
+        Box::new(new)
+    }
+
     /// Traces how the log has changed since the last call. The last line may be stored for the next
     /// `write` or `step`. `has_failed` says that the change was ended by a disk error.
-    pub(in crate::storage) fn look_at(
+    pub(super) fn look_at(
         &mut self,
         mut log: Option<&mut LazyLog>,
         replica: &Replica,
@@ -139,7 +109,10 @@ impl Traced {
             if std::mem::replace(&mut self.retention, retention) != retention {
                 self.tracer.write([TraceRecord::Retention { replica: self.replica, ms, bytes }]);
             }
-            self.look_at_purged(log.purged());
+            let purged = log.purged();
+            if std::mem::replace(&mut self.purged, purged) != purged {
+                self.tracer.write([TraceRecord::Purged { replica: self.replica, purged }]);
+            }
         }
         self.look_at_damage(log.as_deref());
         let has_grown = log.as_deref_mut().is_some_and(|log| self.trace_batches(log, replica));
@@ -151,11 +124,7 @@ impl Traced {
     }
 
     /// Traces the settings of the replica and of its log, if they have changed.
-    pub(in crate::storage) fn look_at_settings(
-        &mut self,
-        config: &TopicConfig,
-        log: Option<&LazyLog>,
-    ) {
+    pub(super) fn look_at_settings(&mut self, config: &TopicConfig, log: Option<&LazyLog>) {
         let Some(used) = log.map(|log| used_settings(config, log.config())) else { return };
         if self.settings.replace(used) != Some(used) {
             let values = used.map(|(key, value)| (key.to_owned(), value)).into();
@@ -165,20 +134,14 @@ impl Traced {
     }
 
     /// Traces the values of those keys of the broker that apply to each replica.
-    pub(in crate::storage) fn uses_broker_settings(&self, used: &[(&str, i64)]) {
+    pub(super) fn uses_broker_settings(&self, used: &[(&str, i64)]) {
         let values = used.iter().map(|(key, value)| ((*key).to_owned(), *value)).collect();
         let line = settings::Line::Replica { replica: self.replica, values };
         self.tracer.trace.write_settings(|| line);
     }
 
-    fn look_at_purged(&mut self, purged: Purged) {
-        if std::mem::replace(&mut self.purged, purged) != purged {
-            self.tracer.write([TraceRecord::Purged { replica: self.replica, purged }]);
-        }
-    }
-
     /// Traces the segments of the log if retention may remove any at the time `now`.
-    pub(in crate::storage) fn look_at_segments(&self, log: &Log, high_watermark: Offset, now: i64) {
+    pub(super) fn look_at_segments(&self, log: &Log, high_watermark: Offset, now: i64) {
         let Some(retention) = self.retention else { return };
         let (segments, start) = (log.describe_segments(), Offset(log.log_start()));
         if StoredSegment::expired_end(&segments, retention, (start, high_watermark), now).is_some()
@@ -244,14 +207,14 @@ impl Traced {
     }
 
     /// Writes the stored change. Called before the log becomes visible to others.
-    pub(in crate::storage) fn write(&mut self) {
+    pub(super) fn write(&mut self) {
         if let Some(change) = self.change.take() {
             self.tracer.write([change]);
         }
     }
 
     /// Runs a step, and traces it before its effects are carried out.
-    pub(in crate::storage) fn step(
+    pub(super) fn step(
         &mut self,
         joins: &dyn Fn(NodeId) -> bool,
         event: Event,
@@ -275,44 +238,42 @@ impl Traced {
         effects
     }
 
+    /// Traces what a compaction has removed from the segments that it has `replaced`.
+    pub(super) fn compacted(&self, replaced: Replaced, log: &mut GuardedLog) {
+        self.tracer.write([TraceRecord::Compacted(replaced.compare(self.replica, log))]);
+    }
+
     /// Traces that producers without a batch since `before` were removed.
-    pub(in crate::storage) fn producers_expired(&self, before: i64) {
+    pub(super) fn producers_expired(&self, before: i64) {
         self.tracer.write([TraceRecord::ProducersExpired { replica: self.replica, before }]);
     }
 
     /// Records that a move has raised the number of truncations without a change of the batches.
-    pub(in crate::storage) fn moved(&mut self, truncations: u64) {
+    /// `target` is the log directory of the copy, if the replica has switched to it.
+    pub(super) fn moved(&mut self, truncations: u64, target: Option<DirectoryId>) {
         self.batches = self.batches.map(|(_, end)| (truncations, end));
-    }
-
-    /// Traces that the replica has switched to its copy in this log directory.
-    pub(in crate::storage) fn switched_to(&self, directory: DirectoryId) {
-        self.tracer.write([TraceRecord::Moved { replica: self.replica, directory }]);
+        if let Some(directory) = target {
+            self.tracer.write([TraceRecord::Moved { replica: self.replica, directory }]);
+        }
     }
 
     /// Traces that the log was flushed and closed.
-    pub(in crate::storage) fn closed(&self) {
+    pub(super) fn closed(&self) {
         self.tracer.write([TraceRecord::Closed { replica: self.replica }]);
     }
 
     /// Traces that the log is about to be deleted.
-    pub(in crate::storage) fn deleted(&self) {
+    pub(super) fn deleted(&self) {
         self.tracer.write([TraceRecord::Deleted { replica: self.replica }]);
     }
 }
 
 /// Damage and its repair ([`kraftig_spec::repair::trace`]).
 impl Traced {
-    /// Reads the damage from the log, so that its line precedes those that it explains.
+    /// Traces the damage of the log, if it has changed. Its line precedes those that it explains.
     fn look_at_damage(&mut self, log: Option<&LazyLog>) {
-        if let Some(log) = log.and_then(LazyLog::built) {
-            self.damaged(log.holes(), log.condition());
-        }
-    }
-
-    /// Traces the damage of the log, if it has changed.
-    pub(in crate::storage) fn damaged(&mut self, holes: &Holes, condition: Condition) {
-        let damage = Damage::new(holes, condition);
+        let Some(log) = log.and_then(LazyLog::built) else { return };
+        let damage = Damage::new(log.holes(), log.condition());
         if damage != self.damage {
             self.is_repaired |= self.damage.lacks_producers && !damage.lacks_producers;
             self.damage.clone_from(&damage);
@@ -321,7 +282,7 @@ impl Traced {
     }
 
     /// Traces a decision, before its verdict is carried out.
-    pub(in crate::storage) fn contained(
+    pub(super) fn contained(
         &mut self,
         before: &Containment,
         situation: &Situation<'_>,
@@ -332,18 +293,18 @@ impl Traced {
     }
 
     /// Traces that a range was filled with the batches of a donor, or was given up.
-    pub(in crate::storage) fn patched(&mut self, offsets: Range<i64>, donor: Option<NodeId>) {
+    pub(super) fn patched(&mut self, offsets: Range<i64>, donor: Option<NodeId>) {
         self.is_repaired = true;
         let offsets = Offset(offsets.start)..Offset(offsets.end);
         self.write_repair(RepairLine::Patched { offsets, donor });
     }
 
     /// Traces that records were set aside, before they are cut.
-    pub(in crate::storage) fn set_aside(&mut self, offsets: Range<i64>) {
+    pub(super) fn set_aside(&mut self, offsets: Range<i64>) {
         self.write_repair(RepairLine::SetAside(Offset(offsets.start)..Offset(offsets.end)));
     }
 
-    fn write_repair(&mut self, line: RepairLine) {
+    pub(super) fn write_repair(&mut self, line: RepairLine) {
         self.write();
         self.tracer.write([TraceRecord::Repair { replica: self.replica, line }]);
     }
@@ -351,36 +312,32 @@ impl Traced {
 
 /// The decisions of tiered storage ([`kraftig_spec::tiering::trace`]), before they are executed.
 impl Traced {
-    pub(in crate::storage) fn upload(&mut self, tiers: &Tiers<'_>, upload: &Upload) {
+    pub(super) fn upload(&mut self, tiers: &Tiers<'_>, upload: &Upload) {
         let (inputs, upload) = (Inputs::of(tiers), upload.clone());
         self.write_tiering(TieringLine::Upload { inputs, upload });
     }
 
-    pub(in crate::storage) fn local_expiry(&mut self, tiers: &Tiers<'_>, expiry: LocalExpiry) {
+    pub(super) fn local_expiry(&mut self, tiers: &Tiers<'_>, expiry: LocalExpiry) {
         self.write_tiering(TieringLine::LocalExpiry { inputs: Inputs::of(tiers), expiry });
     }
 
-    pub(in crate::storage) fn remote_retention(&mut self, tiers: &Tiers<'_>, start: Offset) {
+    pub(super) fn remote_retention(&mut self, tiers: &Tiers<'_>, start: Offset) {
         self.write_tiering(TieringLine::TotalRetention { inputs: Inputs::of(tiers), start });
     }
 
-    pub(in crate::storage) fn start_after_deletions(&mut self, start: Offset) {
+    pub(super) fn start_after_deletions(&mut self, start: Offset) {
         self.write_tiering(TieringLine::AfterDeletions(start));
     }
 
-    pub(in crate::storage) fn untiered(&mut self, start: Offset) {
+    pub(super) fn untiered(&mut self, start: Offset) {
         self.write_tiering(TieringLine::Untiered(start));
     }
 
-    pub(in crate::storage) fn completed_epochs(&mut self, epochs: &Epochs) {
+    pub(super) fn completed_epochs(&mut self, epochs: &Epochs) {
         self.write_tiering(TieringLine::CompletedEpochs(epochs.entries().to_vec()));
     }
 
-    pub(in crate::storage) fn unneeded(
-        &mut self,
-        low_watermark: Offset,
-        segments: &[Arc<RemoteSegment>],
-    ) {
+    pub(super) fn unneeded(&mut self, low_watermark: Offset, segments: &[Arc<RemoteSegment>]) {
         let segments = segments.iter().map(|segment| segment.id).collect();
         self.write_tiering(TieringLine::Unneeded { low_watermark, segments });
     }
@@ -389,20 +346,4 @@ impl Traced {
         self.write();
         self.tracer.write([TraceRecord::Tiering { replica: self.replica, line }]);
     }
-}
-
-/// Calls [`Log::replace`], and traces what that has removed from the log.
-pub(in crate::storage) fn replace(
-    traced: Option<&mut Traced>,
-    log: &mut Log,
-    new: Compacted,
-) -> Result<Option<Arc<Replacement>>, LogError> {
-    let Some(traced) = traced else { return log.replace(new) };
-    let replaced = Replaced::read(log, new.offsets());
-    let replacement = log.replace(new)?;
-    if replacement.is_some() {
-        traced.look_at_purged(log.purged());
-        traced.tracer.write([TraceRecord::Compacted(replaced.compare(traced.replica, log))]);
-    }
-    Ok(replacement)
 }

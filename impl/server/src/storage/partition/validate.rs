@@ -7,7 +7,7 @@ use kraftig_wire::batch::{
 };
 
 use crate::storage::now_ms;
-use crate::storage::shared::topic_config::TopicConfig;
+use crate::storage::shared::TopicConfig;
 
 /// Maximum decompressed size of the records of a batch. Searches by timestamp can read as much.
 pub(crate) const MAX_DECOMPRESSED: usize = 128 << 20;

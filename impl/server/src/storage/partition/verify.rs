@@ -13,7 +13,7 @@ use rustix::io::Errno;
 
 use super::Partition;
 use crate::storage::now_ms;
-use crate::storage::shared::verifier::Job;
+use crate::storage::shared::Job;
 
 /// Maximum size of a log that a fetch verifies by itself. That costs about as much as its read.
 const MAX_INLINE_BYTES: u64 = 64 << 10;
@@ -133,14 +133,8 @@ impl Partition {
         };
         let result = verification.run(pace).map_err(|error| self.failed(error))?;
         let result = result.ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)?;
-        let findings = {
-            let state = &mut *self.lock();
-            state.trace_existing_log();
-            let findings = self.log(&mut state.log)?.verified(result, now_ms());
-            state.trace_log();
-            self.notice_changes(state);
-            findings.map_err(|error| self.failed(error))?
-        };
+        let findings = self.lock().change_log(self, |log| log.verified(result, now_ms()))?;
+        // Readers may wait for it.
         self.wake();
         for path in &findings.rebuilt {
             tracing::warn!("{} did not match the records, and was rebuilt", path.display());

@@ -8,14 +8,14 @@ use kraftig_spec::types::{Epoch, Offset};
 use super::LazyLog;
 
 /// The view of the log for a step of the replica.
-pub(in crate::storage) struct View<'a> {
-    pub(in crate::storage) log: Option<&'a LazyLog>,
+pub(super) struct View<'a> {
+    pub(super) log: Option<&'a LazyLog>,
     /// The leader epoch of the replica.
     epoch: Epoch,
 }
 
 impl<'a> View<'a> {
-    pub(in crate::storage) fn new(log: Option<&'a LazyLog>, replica: &Replica) -> Self {
+    pub(super) fn new(log: Option<&'a LazyLog>, replica: &Replica) -> Self {
         Self { log, epoch: replica.known().leader_epoch }
     }
 }

@@ -10,12 +10,10 @@ use kraftig_spec::types::{DirectoryId, TopicId};
 use tokio::sync::Notify;
 
 use super::cluster::Key;
-use crate::storage::ReplicaManager;
-use crate::storage::partition::Partition;
 
 /// The pending assignments.
 #[derive(Debug, Default)]
-pub(in crate::storage) struct Assignments {
+pub(crate) struct Assignments {
     waiting: Mutex<BTreeMap<(TopicId, i32), DirectoryId>>,
     /// For each replica that has reported the target of a move: the number of its reports that were
     /// sent and not accepted. Acquired after `waiting`.
@@ -31,15 +29,14 @@ impl Assignments {
     }
 
     /// Adds the assignment of one replica.
-    pub(in crate::storage) fn report(&self, partition: &Partition, directory: DirectoryId) {
-        let (topic_id, partition) = partition.key();
+    pub(in crate::storage) fn report(&self, (topic_id, partition): Key, directory: DirectoryId) {
         self.extend([Assignment { topic_id, partition, directory }]);
     }
 
     /// Adds the target of a move, and begins to count the reports of its replica.
-    pub(in crate::storage) fn report_target(&self, partition: &Partition, target: DirectoryId) {
-        lock(&self.unaccepted).entry(partition.key()).or_default();
-        self.report(partition, target);
+    pub(in crate::storage) fn report_target(&self, key: Key, target: DirectoryId) {
+        lock(&self.unaccepted).entry(key).or_default();
+        self.report(key, target);
     }
 
     /// Whether the controller has accepted each report of a replica since its first target.
@@ -69,31 +66,33 @@ impl Assignments {
             self.more.notify_one();
         }
     }
-}
 
-impl ReplicaManager {
     /// Waits for pending assignments, and removes and returns up to `max_count`.
-    pub(crate) async fn next_assignments(&self, max_count: usize) -> Vec<Assignment> {
+    pub(in crate::storage) async fn next(
+        &self,
+        max_count: usize,
+        is_hosted: impl Fn(Key) -> bool,
+    ) -> Vec<Assignment> {
         loop {
-            let taken = self.assignments.take(max_count);
+            let taken = self.take(max_count);
             let assignment =
                 |((topic_id, partition), directory)| Assignment { topic_id, partition, directory };
             // Some replicas may have been deleted meanwhile. One in a failed directory is still
             // reported, because the controller has to elect another leader.
-            let is_here = |one: &Assignment| self.hosted(one.topic_id, one.partition).is_some();
-            let taken: Vec<_> = taken.into_iter().map(assignment).filter(is_here).collect();
+            let taken = taken.into_iter().filter(|(key, _)| is_hosted(*key));
+            let taken: Vec<_> = taken.map(assignment).collect();
             if !taken.is_empty() {
                 return taken;
             }
-            if lock(&self.assignments.waiting).is_empty() {
-                self.assignments.more.notified().await;
+            if lock(&self.waiting).is_empty() {
+                self.more.notified().await;
             }
         }
     }
 
     /// Notes that the controller has accepted the assignments of the last request.
-    pub(crate) fn confirm_assignments(&self, assignments: &[Assignment]) {
-        let mut unaccepted = lock(&self.assignments.unaccepted);
+    pub(crate) fn confirm(&self, assignments: &[Assignment]) {
+        let mut unaccepted = lock(&self.unaccepted);
         for one in assignments {
             // The request may be older than the count.
             let entry = unaccepted.entry((one.topic_id, one.partition));
@@ -102,8 +101,8 @@ impl ReplicaManager {
     }
 
     /// Puts back assignments that the controller has not accepted, unless there are newer ones.
-    pub(crate) fn put_back_assignments(&self, assignments: impl IntoIterator<Item = Assignment>) {
-        let mut waiting = lock(&self.assignments.waiting);
+    pub(crate) fn put_back(&self, assignments: impl IntoIterator<Item = Assignment>) {
+        let mut waiting = lock(&self.waiting);
         for one in assignments {
             waiting.entry((one.topic_id, one.partition)).or_insert(one.directory);
         }

@@ -9,7 +9,6 @@ use kraftig_spec::tiering::Catalog;
 use kraftig_spec::types::TopicId;
 
 use super::cluster::Key;
-use crate::storage::ReplicaManager;
 
 /// The loaded partitions of the metadata topic. No other lock is acquired under this one.
 #[derive(Debug, Default)]
@@ -72,12 +71,6 @@ impl Catalogs {
     /// Removes a partition of the metadata topic, until it is loaded again.
     pub(crate) fn unload(&self, index: i32) {
         lock(&self.0).prefixes.remove(&index);
-    }
-}
-
-impl ReplicaManager {
-    pub(crate) fn catalogs(&self) -> &Catalogs {
-        &self.cluster.catalogs
     }
 }
 

@@ -17,10 +17,10 @@ use super::damage::Damages;
 use super::remote_reads::RemoteReads;
 use super::shared_replicas::SharedReplicas;
 use super::throttle::Throttles;
+use super::tracer::Tracer;
 use super::traffic::IsrChanges;
 use super::verifier::Verifier;
 use crate::config::Config;
-use crate::storage::partition::trace::Tracer;
 
 /// A partition, identified by topic id and index.
 pub(crate) type Key = (TopicId, i32);
@@ -57,7 +57,7 @@ pub(in crate::storage) struct Cluster {
     pub(in crate::storage) to_follow: Waiting,
     pub(in crate::storage) isr_changes: IsrChanges,
     pub(in crate::storage) empty_replicas: SharedReplicas,
-    pub(in crate::storage) assignments: Arc<Assignments>,
+    pub(in crate::storage) assignments: Assignments,
     pub(in crate::storage) damages: Damages,
     pub(in crate::storage) verifier: Verifier,
     /// The replicas of tiered topics. Like the next two, it is locked after a partition.
@@ -85,7 +85,7 @@ impl Cluster {
             to_follow: Waiting::default(),
             isr_changes: IsrChanges::default(),
             empty_replicas: SharedReplicas::default(),
-            assignments: Arc::default(),
+            assignments: Assignments::default(),
             damages: Damages::default(),
             verifier: Verifier::default(),
             tiered: Mutex::default(),

@@ -1,12 +1,26 @@
 //! The state that the partitions of a node share. It names them by their keys.
 
-pub(super) mod assignments;
-pub(super) mod catalogs;
-pub(super) mod cluster;
-pub(super) mod damage;
-pub(super) mod remote_reads;
-pub(super) mod shared_replicas;
-pub(super) mod throttle;
-pub(super) mod topic_config;
-pub(super) mod traffic;
-pub(super) mod verifier;
+mod assignments;
+mod catalogs;
+mod cluster;
+mod damage;
+mod remote_reads;
+mod shared_replicas;
+mod throttle;
+mod topic_config;
+mod tracer;
+mod traffic;
+mod verifier;
+
+pub(super) use assignments::Assignments;
+pub(super) use catalogs::Catalogs;
+pub(crate) use catalogs::{Prefix, RemotePartition};
+pub(super) use cluster::Cluster;
+pub(crate) use cluster::Key;
+pub(super) use damage::{Contained, Damage, DamageCounters, is_damaged};
+pub(crate) use remote_reads::{Download, RemoteJob, RemoteReads, Search, Window};
+pub(super) use remote_reads::{Generation, Query};
+pub(super) use topic_config::TopicConfig;
+pub(super) use tracer::Tracer;
+pub(crate) use traffic::{COUNTS, Count, Traffic};
+pub(super) use verifier::Job;

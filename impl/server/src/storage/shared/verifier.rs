@@ -1,25 +1,14 @@
-//! Verifies segments and writes manifests in the background, so that no request waits for that on
-//! a thread.
+//! The verifications and the writes of manifests that wait for a background task.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, Weak};
-use std::time::Duration;
+use std::sync::{Arc, Mutex};
 
 use kraftig_host::sync::lock;
-use kraftig_host::task::{spawn, spawn_blocking};
 use kraftig_wire::ErrorCode;
 use tokio::sync::Notify;
-use tokio::time::sleep;
 
-use super::cluster::Cluster;
 use super::cluster::Key;
-use crate::storage::ReplicaManager;
-use crate::storage::partition::Partition;
-
-/// Minimum interval between two runs of a job that has failed or that follows a failed read.
-/// Readers can repeat their causes at any rate.
-const REPEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Work on the log of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,6 +51,12 @@ impl Verifier {
         }
     }
 
+    /// Waits for jobs, and removes and returns them. Returns `None` after [`close`](Self::close).
+    pub(in crate::storage) async fn next(&self) -> Option<Vec<(Key, Job)>> {
+        self.more.notified().await;
+        (!self.is_closed()).then(|| std::mem::take(&mut lock(&self.jobs).queued))
+    }
+
     /// Lets the next request for this job run it again.
     pub(in crate::storage) fn finish(&self, key: Key, job: Job) {
         lock(&self.jobs).pending.remove(&(key, job));
@@ -89,44 +84,5 @@ impl Verifier {
 
     pub(in crate::storage) fn is_closed(&self) -> bool {
         self.is_closed.load(Ordering::Acquire)
-    }
-}
-
-/// Starts the jobs until the manager is closed.
-pub(in crate::storage) async fn keep_verifying(
-    manager: Weak<ReplicaManager>,
-    cluster: Arc<Cluster>,
-) {
-    let verifier = &cluster.verifier;
-    loop {
-        verifier.more.notified().await;
-        let Some(manager) = manager.upgrade().filter(|_| !verifier.is_closed()) else { return };
-        let queued = std::mem::take(&mut lock(&verifier.jobs).queued);
-        for (key, job) in queued {
-            if let Some(partition) = manager.hosted(key.0, key.1) {
-                spawn(run(partition, job));
-            } else {
-                verifier.finish(key, job);
-            }
-        }
-    }
-}
-
-async fn run(partition: Arc<Partition>, job: Job) {
-    let directory = Arc::clone(&partition.directory);
-    // The semaphore is never closed.
-    let permit = directory.verifications.acquire().await;
-    if job == Job::List {
-        // It does not cover the segments that are flushed from now on.
-        partition.end_job(job);
-    }
-    let used = partition.clone();
-    let result = spawn_blocking(move || used.run_job(job)).await;
-    drop(permit);
-    if job != Job::List {
-        if matches!(job, Job::Suspect { .. }) || !matches!(result, Ok(Ok(()))) {
-            sleep(REPEAT_INTERVAL).await;
-        }
-        partition.end_job(job);
     }
 }

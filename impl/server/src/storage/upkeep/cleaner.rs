@@ -13,12 +13,11 @@ use kraftig_host::thread::{self, JoinHandle};
 use kraftig_log::{Compaction, CompactionError, LogError, Resources};
 use kraftig_spec::types::TopicId;
 
+use super::Partitions;
 use crate::config::CleanerConfig;
-use crate::storage::directories::brake::Brake;
-use crate::storage::directories::directory::LogDirectory;
-use crate::storage::hosting::recovery;
+use crate::storage::directories::{Brake, LogDirectory, concerns_only_files};
+use crate::storage::now_ms;
 use crate::storage::partition::Partition;
-use crate::storage::{ReplicaManager, now_ms};
 
 /// The state that the threads share.
 #[derive(Debug)]
@@ -26,7 +25,9 @@ pub(crate) struct Cleaner {
     config: ArcSwap<CleanerConfig>,
     threads: Mutex<Threads>,
     claims: Mutex<Claims>,
-    brake: Arc<Brake>,
+    brake: Brake,
+    /// `kraftig.log.writeback.bytes`.
+    write_back_bytes: u32,
     /// Not part of `claims`, whose lock is held during disk I/O.
     figures: Mutex<CleanerFigures>,
 }
@@ -47,8 +48,8 @@ pub(crate) struct CleanerFigures {
 /// The running threads. Their number follows the configuration.
 #[derive(Debug, Default)]
 struct Threads {
-    /// Whether threads should run.
-    started: bool,
+    /// The partitions, while threads should run.
+    partitions: Option<Weak<dyn Partitions>>,
     running: i32,
     handles: Vec<JoinHandle>,
 }
@@ -84,7 +85,7 @@ impl Claims {
             self.uncleanable.insert(id, Some(Instant::now() + DAMAGE_BACKOFF));
             return;
         }
-        if recovery::concerns_only_files(error) {
+        if concerns_only_files(error) {
             tracing::error!(
                 "Cannot compact {}-{}. It is not compacted again until the node restarts: {error}",
                 partition.topic,
@@ -106,12 +107,13 @@ impl Claims {
 }
 
 impl Cleaner {
-    pub(in crate::storage) fn new(config: &CleanerConfig) -> Self {
+    pub(in crate::storage) fn new(config: &CleanerConfig, write_back_bytes: u32) -> Self {
         Self {
             config: ArcSwap::from_pointee(config.clone()),
             threads: Mutex::default(),
             claims: Mutex::default(),
-            brake: Arc::new(Brake::new(config.io_max_bytes_per_second)),
+            brake: Brake::new(config.io_max_bytes_per_second),
+            write_back_bytes,
             figures: Mutex::default(),
         }
     }
@@ -120,17 +122,17 @@ impl Cleaner {
         *lock(&self.figures)
     }
 
-    /// Starts the threads, which end with the manager.
-    pub(crate) fn start(&self, manager: &Arc<ReplicaManager>) {
-        lock(&self.threads).started = self.config.load().enable;
-        self.add_threads(manager);
+    /// Starts the threads, which end with the partitions.
+    pub(crate) fn start(self: &Arc<Self>, partitions: Weak<dyn Partitions>) {
+        lock(&self.threads).partitions = self.config.load().enable.then_some(partitions);
+        self.add_threads();
     }
 
     /// Applies a changed configuration.
-    pub(crate) fn change(&self, manager: &Arc<ReplicaManager>, config: &CleanerConfig) {
+    pub(crate) fn change(self: &Arc<Self>, config: &CleanerConfig) {
         self.config.store(Arc::new(config.clone()));
         self.brake.set_rate(config.io_max_bytes_per_second);
-        self.add_threads(manager);
+        self.add_threads();
     }
 
     /// Returns the current `log.cleaner.backoff.ms`.
@@ -138,12 +140,14 @@ impl Cleaner {
         self.config.load().backoff_ms
     }
 
-    fn add_threads(&self, manager: &Arc<ReplicaManager>) {
+    fn add_threads(self: &Arc<Self>) {
         let mut threads = lock(&self.threads);
         threads.handles.retain(|thread| !thread.is_finished());
-        while threads.started && threads.running < self.config.load().threads {
+        while let Some(partitions) = threads.partitions.clone()
+            && threads.running < self.config.load().threads
+        {
             let builder = std::thread::Builder::new().name("compaction".to_owned());
-            let body = keep_compacting(Arc::downgrade(manager), self.brake.clone());
+            let body = keep_compacting(self.clone(), partitions);
             match thread::spawn(builder, body) {
                 Ok(thread) => threads.handles.push(thread),
                 Err(error) => {
@@ -174,7 +178,7 @@ impl Cleaner {
         self.brake.ends.set();
         let handles = {
             let mut threads = lock(&self.threads);
-            threads.started = false;
+            threads.partitions = None;
             std::mem::take(&mut threads.handles)
         };
         handles.into_iter().for_each(JoinHandle::join);
@@ -195,19 +199,19 @@ impl Cleaner {
 }
 
 /// The body of a thread.
-async fn keep_compacting(manager: Weak<ReplicaManager>, brake: Arc<Brake>) {
-    while let Some(manager) = manager.upgrade() {
-        if manager.cleaner.is_surplus() {
+async fn keep_compacting(cleaner: Arc<Cleaner>, partitions: Weak<dyn Partitions>) {
+    while let Some(partitions) = partitions.upgrade() {
+        if cleaner.is_surplus() {
             return;
         }
-        let pause = if manager.compact_dirtiest().await {
+        let pause = if cleaner.compact_dirtiest(&*partitions).await {
             Duration::ZERO
         } else {
-            let backoff = manager.cleaner.backoff_ms();
+            let backoff = cleaner.backoff_ms();
             Duration::from_millis(u64::try_from(backoff).unwrap_or_default().max(1))
         };
-        drop(manager);
-        if brake.ends.wait(pause).await {
+        drop(partitions);
+        if cleaner.brake.ends.wait(pause).await {
             return;
         }
     }
@@ -224,11 +228,11 @@ pub(crate) struct Due {
     ratio: f64,
 }
 
-impl ReplicaManager {
+impl Cleaner {
     /// Compacts the log with the highest dirty ratio. Returns `false` if no log is due, or on
     /// failure. Blocks.
-    pub(crate) async fn compact_dirtiest(&self) -> bool {
-        let Some(due) = self.take_dirtiest() else {
+    pub(crate) async fn compact_dirtiest(&self, partitions: &dyn Partitions) -> bool {
+        let Some(due) = self.take_dirtiest(partitions) else {
             return false;
         };
         let result = match self.begin(&due) {
@@ -242,11 +246,11 @@ impl ReplicaManager {
     pub(crate) fn put_back(&self, due: &Due, result: Result<(), CompactionError>) -> bool {
         // Waits for a switch that is renaming the files.
         let truncations = due.partition.with_log(|log, _| log.truncations());
-        let mut claims = lock(&self.cleaner.claims);
+        let mut claims = lock(&self.claims);
         claims.busy.remove(&due.directory);
         match result {
             Ok(()) => {
-                lock(&self.cleaner.figures).compactions += 1;
+                lock(&self.figures).compactions += 1;
                 true
             }
             Err(CompactionError::Ended) => false,
@@ -264,7 +268,7 @@ impl ReplicaManager {
             Err(CompactionError::Log(_)) if due.partition.offsets().is_none() => false,
             // The log was moved or truncated meanwhile, so its files may be gone.
             Err(CompactionError::Log(error)) if truncations != Some(due.truncations) => {
-                if !recovery::concerns_only_files(&error) {
+                if !concerns_only_files(&error) {
                     due.place.fail(&error);
                 }
                 false
@@ -279,21 +283,19 @@ impl ReplicaManager {
     /// Returns the number of partitions that are not compacted any more.
     #[cfg(test)]
     pub(crate) fn uncleanable(&self) -> usize {
-        lock(&self.cleaner.claims).uncleanable.len()
+        lock(&self.claims).uncleanable.len()
     }
 
-    pub(crate) fn take_dirtiest(&self) -> Option<Due> {
+    pub(crate) fn take_dirtiest(&self, partitions: &dyn Partitions) -> Option<Due> {
         // A compaction would restart the copy of a replica that moves.
-        let moves = self.moves();
-        let is_moving = |partition: &Arc<Partition>| {
-            moves.iter().any(|one| Arc::ptr_eq(&one.partition, partition))
-        };
-        let mut claims = lock(&self.cleaner.claims);
+        let moving = partitions.moving();
+        let is_moving = |one: &Arc<Partition>| moving.iter().any(|it| Arc::ptr_eq(it, one));
+        let mut claims = lock(&self.claims);
         let now = now_ms();
         let mut dirtiest: Option<Due> = None;
         let (mut max_dirty_ratio, mut uncleanable) = (0.0_f64, 0);
         let mut by_directory = HashMap::default();
-        for partition in self.partitions() {
+        for partition in partitions.all() {
             let config = partition.config();
             let id = (partition.topic_id, partition.index);
             if !config.runs_compaction() {
@@ -311,8 +313,8 @@ impl ReplicaManager {
             }
             let compacted = by_directory
                 .entry(partition.directory.path.clone())
-                .or_insert_with(|| partition.directory.compacted_offsets());
-            let from = compacted.get(&(partition.topic.clone(), partition.index)).copied();
+                .or_insert_with(|| partition.directory.checkpoints().compacted_offsets());
+            let from = compacted.get(&partition.name()).copied();
             let dirty = partition.with_log(|log, high_watermark| {
                 let dirty = log.dirty(from, high_watermark, &config.compaction, now);
                 let place = Arc::clone(&partition.directory);
@@ -335,7 +337,7 @@ impl ReplicaManager {
             }
         }
         claims.busy.extend(dirtiest.as_ref().map(|due| due.directory.clone()));
-        let mut figures = lock(&self.cleaner.figures);
+        let mut figures = lock(&self.figures);
         let searched = Some(Instant::now());
         *figures = CleanerFigures { searched, max_dirty_ratio, uncleanable, ..*figures };
         dirtiest
@@ -350,22 +352,21 @@ impl ReplicaManager {
         }
         let (config, now) = (partition.config(), now_ms());
         // Read after the number of truncations, because a truncation lowers it.
-        let name = (partition.topic.clone(), partition.index);
-        let from = due.place.compacted_offsets().get(&name).copied();
+        let from = due.place.checkpoints().compacted_offsets().get(&partition.name()).copied();
         let begun = partition.with_log(|log, high_watermark| {
             // After a move, another thread may have claimed the log.
             if log.truncations() != due.truncations || log.directory() != due.directory {
                 return Err(CompactionError::Ended);
             }
             let dirty = log.dirty(from, high_watermark, &config.compaction, now)?;
-            let resources = self.cleaner.resources();
+            let resources = self.resources();
             let mut compaction = log.compaction(&dirty, &config.compaction, resources, now)?;
             compaction.limit_records(config.max_record_bytes);
-            compaction.write_back_every(self.cluster.write_back_bytes);
+            compaction.write_back_every(self.write_back_bytes);
             Ok((log.size(), dirty.end, compaction))
         });
         let (size, end, mut compaction) = begun.unwrap_or(Err(CompactionError::Ended))?;
-        if !partition.directory.store_recovery_point(partition, end) {
+        if !partition.store_recovery_point(end) {
             return Err(CompactionError::Ended);
         }
         compaction.limit_purges(partition.purge_limit());
@@ -378,7 +379,7 @@ impl ReplicaManager {
         (size, mut compaction): (u64, Compaction),
     ) -> Result<(), CompactionError> {
         let (partition, since) = (&due.partition, Instant::now());
-        let brake = &self.cleaner.brake;
+        let brake = &self.brake;
         let mut pace = |bytes| brake.slow_down(bytes);
         // The log is not locked between the steps, so it may be truncated or deleted meanwhile.
         brake.ends.let_others_run().await;
@@ -396,8 +397,7 @@ impl ReplicaManager {
             }
         }
         partition.request_listing();
-        if !partition.directory.write_compacted_offset(partition, due.truncations, compaction.end())
-        {
+        if !partition.write_compacted_offset(due.truncations, compaction.end()) {
             // Otherwise the log would be compacted again immediately.
             return Err(CompactionError::Ended);
         }

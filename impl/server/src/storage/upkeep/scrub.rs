@@ -22,10 +22,12 @@ use kraftig_host::thread::{self, JoinHandle};
 use kraftig_log::disk;
 use kraftig_log::partition_dir::replica_name;
 
+use super::Partitions;
 use crate::config::Config;
-use crate::storage::directories::brake::Brake;
+use crate::storage::directories::{Brake, LogDirectory};
+use crate::storage::now_ms;
 use crate::storage::partition::Partition;
-use crate::storage::{ReplicaManager, now_ms};
+use crate::storage::shared::Cluster;
 
 const FILE: &str = "kraftig-scrub";
 /// Maximum delay before the first tour, and between two checks whether one is due.
@@ -35,10 +37,12 @@ const CURSOR_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The state of the scrub.
 #[derive(Debug)]
-pub(in crate::storage) struct Scrub {
+pub(crate) struct Scrub {
     /// The time between the end of a tour and the next one, or `None` if there are none.
     interval: Option<Duration>,
-    brake: Arc<Brake>,
+    brake: Brake,
+    directories: Vec<Arc<LogDirectory>>,
+    cluster: Arc<Cluster>,
     /// The progress in each log directory.
     progress: Mutex<Vec<Progress>>,
     thread: Mutex<Option<JoinHandle>>,
@@ -79,21 +83,27 @@ impl Progress {
 }
 
 impl Scrub {
-    pub(in crate::storage) fn new(config: &Config, directories: usize) -> Self {
+    pub(in crate::storage) fn new(
+        config: &Config,
+        directories: &[Arc<LogDirectory>],
+        cluster: Arc<Cluster>,
+    ) -> Self {
         let rate = u32::try_from(config.repair.scrub_bytes_per_second);
         Self {
             interval: config.repair.scrub_interval,
-            brake: Arc::new(Brake::new(rate.map_or(f64::MAX, f64::from))),
-            progress: Mutex::new(vec![Progress::default(); directories]),
+            brake: Brake::new(rate.map_or(f64::MAX, f64::from)),
+            directories: directories.to_vec(),
+            cluster,
+            progress: Mutex::new(vec![Progress::default(); directories.len()]),
             thread: Mutex::default(),
         }
     }
 
-    /// Starts the thread, which ends with the manager.
-    pub(in crate::storage) fn start(&self, manager: &Arc<ReplicaManager>) {
+    /// Starts the thread, which ends with the partitions.
+    pub(in crate::storage) fn start(self: &Arc<Self>, partitions: Weak<dyn Partitions>) {
         let Some(interval) = self.interval else { return };
         let builder = std::thread::Builder::new().name("scrub".to_owned());
-        let body = keep_scrubbing(Arc::downgrade(manager), self.brake.clone(), interval);
+        let body = keep_scrubbing(self.clone(), partitions, interval);
         match thread::spawn(builder, body) {
             Ok(thread) => *lock(&self.thread) = Some(thread),
             Err(error) => tracing::warn!("Cannot start the thread of the scrub: {error}"),
@@ -111,14 +121,14 @@ impl Scrub {
 }
 
 /// The body of the thread.
-async fn keep_scrubbing(manager: Weak<ReplicaManager>, brake: Arc<Brake>, interval: Duration) {
+async fn keep_scrubbing(scrub: Arc<Scrub>, partitions: Weak<dyn Partitions>, interval: Duration) {
     let mut pause = interval;
-    while !brake.ends.wait(pause.clamp(Duration::from_millis(1), CHECK_INTERVAL)).await {
-        let Some(manager) = manager.upgrade() else { return };
+    while !scrub.brake.ends.wait(pause.clamp(Duration::from_millis(1), CHECK_INTERVAL)).await {
+        let Some(partitions) = partitions.upgrade() else { return };
         pause = interval;
-        for index in 0..manager.directories.len() {
-            let wait = || lock(&manager.scrub.progress)[index].wait(interval, now_ms());
-            if wait().is_zero() && !manager.tour(index).await {
+        for index in 0..scrub.directories.len() {
+            let wait = || lock(&scrub.progress)[index].wait(interval, now_ms());
+            if wait().is_zero() && !scrub.tour(index, &*partitions).await {
                 continue;
             }
             pause = pause.min(wait());
@@ -126,37 +136,37 @@ async fn keep_scrubbing(manager: Weak<ReplicaManager>, brake: Arc<Brake>, interv
     }
 }
 
-impl ReplicaManager {
+impl Scrub {
     /// Returns the online log directories, each with the end of its last tour in milliseconds since
     /// 1970.
-    pub(crate) fn scrubs(&self) -> Vec<(PathBuf, Option<i64>)> {
-        let progress = lock(&self.scrub.progress);
+    pub(crate) fn tours(&self) -> Vec<(PathBuf, Option<i64>)> {
+        let progress = lock(&self.progress);
         let online = self.directories.iter().zip(&*progress).filter(|(it, _)| !it.is_offline());
         online.map(|(directory, done)| (directory.absolute_path(), done.finished_ms)).collect()
     }
 
     /// Reads the files. A log directory without a valid one has never been scrubbed.
-    pub(in crate::storage) fn load_scrubs(&self) {
+    pub(in crate::storage) fn load(&self) {
         for (index, directory) in self.directories.iter().enumerate() {
             if !directory.is_offline()
                 && let Ok(bytes) = disk::read(&directory.path.join(FILE))
             {
-                lock(&self.scrub.progress)[index] = Progress::parse(&bytes).unwrap_or_default();
+                lock(&self.progress)[index] = Progress::parse(&bytes).unwrap_or_default();
             }
         }
     }
 
     /// Verifies the partitions of a log directory that follow its cursor. Returns `false` if the
     /// node stops, or if the directory is offline.
-    async fn tour(&self, index: usize) -> bool {
+    async fn tour(&self, index: usize, partitions: &dyn Partitions) -> bool {
         let directory = &self.directories[index];
-        let is_over = || self.scrub.brake.ends.is_set() || directory.is_offline();
+        let is_over = || self.brake.ends.is_set() || directory.is_offline();
         if is_over() {
             return false;
         }
-        let mut progress = lock(&self.scrub.progress)[index].clone();
+        let mut progress = lock(&self.progress)[index].clone();
         let mut stored_at = Instant::now();
-        for (name, partition) in self.to_scrub(index, progress.cursor.as_deref()) {
+        for (name, partition) in to_scrub(partitions, directory, progress.cursor.as_deref()) {
             self.scrub_partition(&partition).await;
             if is_over() {
                 return false;
@@ -171,21 +181,9 @@ impl ReplicaManager {
         true
     }
 
-    /// Returns the partitions with records whose names follow `cursor`, in the order of these.
-    fn to_scrub(&self, index: usize, cursor: Option<&str>) -> Vec<(String, Arc<Partition>)> {
-        let is_due = |partition: &Arc<Partition>| {
-            Arc::ptr_eq(&partition.directory, &self.directories[index]) && !partition.is_empty()
-        };
-        let here = self.partitions().into_iter().filter(is_due);
-        let mut named: Vec<_> = here.map(|it| (replica_name(&it.topic, it.index), it)).collect();
-        named.retain(|(name, _)| Some(name.as_str()) > cursor);
-        named.sort_unstable_by(|one, other| one.0.cmp(&other.0));
-        named
-    }
-
     /// Verifies the segments that the log has now. It may grow faster than they are read.
     async fn scrub_partition(&self, partition: &Partition) {
-        let (brake, counters) = (&self.scrub.brake, self.damage_counters());
+        let (brake, counters) = (&self.brake, &self.cluster.damages.counters);
         let mut pace = |bytes: usize| {
             counters.scrubbed_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
             brake.slow_down(bytes)
@@ -206,8 +204,24 @@ impl ReplicaManager {
         if let Err(error) = disk::replace(&directory.path.join(FILE), progress.text().as_bytes()) {
             directory.fail(&error);
         }
-        lock(&self.scrub.progress)[index] = progress;
+        lock(&self.progress)[index] = progress;
     }
+}
+
+/// Returns the partitions with records whose names follow `cursor`, in the order of these.
+fn to_scrub(
+    partitions: &dyn Partitions,
+    directory: &Arc<LogDirectory>,
+    cursor: Option<&str>,
+) -> Vec<(String, Arc<Partition>)> {
+    let is_due = |partition: &Arc<Partition>| {
+        Arc::ptr_eq(&partition.directory, directory) && !partition.is_empty()
+    };
+    let here = partitions.all().into_iter().filter(is_due);
+    let mut named: Vec<_> = here.map(|it| (replica_name(&it.topic, it.index), it)).collect();
+    named.retain(|(name, _)| Some(name.as_str()) > cursor);
+    named.sort_unstable_by(|one, other| one.0.cmp(&other.0));
+    named
 }
 
 #[cfg(test)]

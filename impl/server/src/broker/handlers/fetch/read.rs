@@ -169,7 +169,7 @@ struct Budget {
 impl Fetch<'_> {
     fn limit(&self) -> usize {
         let max_bytes = usize::try_from(self.request.max_bytes).unwrap_or_default();
-        max_bytes.min(self.replicas.fetch_max_bytes())
+        max_bytes.min(self.replicas.fetch_limits.max_bytes)
     }
 
     fn budget(&self) -> Budget {
@@ -187,7 +187,7 @@ impl Fetch<'_> {
         let min_bytes = usize::try_from(self.request.min_bytes).unwrap_or_default();
         let has_min_bytes = budget.continues || budget.counted >= min_bytes.min(self.limit());
         let records_ms = u32::try_from(self.request.max_wait_ms).unwrap_or_default();
-        let waits = Waits { records_ms, pending_ms: self.replicas.pending_wait_ms() };
+        let waits = Waits { records_ms, pending_ms: self.replicas.fetch_limits.pending_wait_ms };
         Duration::from_millis(budget.contents.due_ms(has_min_bytes, waits).into())
     }
 

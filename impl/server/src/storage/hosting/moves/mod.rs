@@ -18,7 +18,6 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
-use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
@@ -30,26 +29,26 @@ use kraftig_log::copy::LogCopy;
 use kraftig_log::disk::DiskError;
 use kraftig_log::partition_dir::replica_name;
 use kraftig_spec::moves::{self, Cancellation, Doubt};
+use kraftig_spec::types::DirectoryId;
 use tokio::sync::{Notify, Semaphore};
 
-use super::recovery;
-use crate::storage::ReplicaManager;
-use crate::storage::directories::directory::LogDirectory;
+use super::ReplicaManager;
+use crate::storage::directories::{LogDirectory, concerns_only_files};
 use crate::storage::partition::Partition;
-use crate::storage::shared::cluster::Key;
+use crate::storage::shared::Key;
 
 /// Interval at which a move that waits for the controller checks the metadata.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The moves of a node.
 #[derive(Debug)]
-pub(in crate::storage) struct Moves {
+pub(super) struct Moves {
     /// Held during a step. Acquired before the locks of checkpoints and partitions.
     active: Mutex<Active>,
     /// The requested directories of replicas that this node does not have yet.
     preferred: Mutex<BTreeMap<(String, i32), Arc<LogDirectory>>>,
     /// The replicas whose moves were cancelled after the report, with each source and target.
-    doubts: Mutex<BTreeSet<(Key, PathBuf)>>,
+    doubts: Mutex<BTreeSet<(Key, DirectoryId)>>,
     /// Notified when a move starts, and when the manager closes.
     more: Arc<Notify>,
     /// Limits the threads that wait for `active` on behalf of requests.
@@ -199,18 +198,18 @@ impl ReplicaManager {
         }
         if self.progress_of(one).must_report() {
             one.target.awaited.fetch_add(1, Ordering::AcqRel);
-            if !one.target.disclaim(&one.partition) {
+            if !one.target.disclaim(one.partition.name()) {
                 return Ok(Step::Failed);
             }
             one.is_reported = true;
-            self.assignments.report_target(&one.partition, one.target.id);
+            self.assignments().report_target(one.partition.key(), one.target.id);
         }
         Ok(if self.progress_of(one).may_switch() { Step::Ready } else { Step::Waits })
     }
 
     fn progress_of(&self, one: &Move) -> moves::Progress {
         moves::Progress {
-            has_assignments: self.assignments.are_supported(),
+            has_assignments: self.assignments().are_supported(),
             has_caught_up: one.has_caught_up,
             is_reported: one.is_reported,
             is_assigned: self.is_assigned(&one.partition, &one.target),
@@ -239,7 +238,7 @@ impl ReplicaManager {
         let is_of_target = error.path.starts_with(&one.target.path);
         let error = LogError::Disk(error);
         let is_damage = !is_of_target && one.partition.suspect_after(&error);
-        if !is_damage && !recovery::concerns_only_files(&error) {
+        if !is_damage && !concerns_only_files(&error) {
             let directory = if is_of_target { &one.target } else { &*one.partition.directory };
             directory.fail(&error);
         }
@@ -252,50 +251,47 @@ impl ReplicaManager {
         let are_online = !target.is_offline() && !partition.directory.is_offline();
         let effects = Cancellation::of(is_reported, are_online);
         if effects.reports_source {
-            self.assignments.report(&partition, partition.directory.id);
+            self.assignments().report(partition.key(), partition.directory.id);
         }
         if is_reported && effects.discards_copy {
             // An attempt to switch may have written an entry.
-            target.disclaim(&partition);
+            target.disclaim(partition.name());
         }
         if effects.denies_clean_shutdown {
-            let paths = [target.path.to_path_buf(), partition.directory.path.to_path_buf()];
-            lock(&self.moves.doubts).extend(paths.map(|path| (partition.key(), path)));
+            let both = [target.id, partition.directory.id];
+            lock(&self.moves.doubts).extend(both.map(|id| (partition.key(), id)));
         }
         match copy.filter(|_| effects.discards_copy).map(LogCopy::discard) {
-            Some(Ok(path)) => self.remove_later(path, Duration::ZERO),
+            Some(Ok(path)) => self.removals.add(path, Duration::ZERO),
             Some(Err(error)) if !error.is_not_found() => target.fail(&error),
             Some(Err(_)) | None => {}
         }
-    }
-
-    /// For a directory in which the metadata may have a replica at the next start, although it
-    /// lacks the records. After an unclean shutdown, the controller does not rely on the replica.
-    fn deny_clean_shutdown(&self, directory: &LogDirectory) {
-        lock(&self.unrecovered).insert(directory.path.to_path_buf());
     }
 
     /// Returns `None` if this node no longer has the replica.
     fn doubt_about(&self, key: Key) -> Option<Doubt> {
         let partition = self.hosted(key.0, key.1)?;
         Some(Doubt {
-            are_reports_accepted: self.assignments.are_accepted(key),
+            are_reports_accepted: self.assignments().are_accepted(key),
             is_in_place: self.is_assigned(&partition, &partition.directory),
         })
     }
 
     /// Stops all moves at shutdown. Their `-future` directories remain for the next start, except
     /// those that Kafka would take for complete because the metadata may have their directory.
-    pub(in crate::storage) fn close_moves(&self) {
+    pub(super) fn close_moves(&self) {
         for one in std::mem::take(&mut lock(&self.moves.active).moves).into_values() {
             if one.is_reported || one.partition.offsets().is_none() {
                 self.cancel(one);
             }
         }
         let doubts = std::mem::take(&mut *lock(&self.moves.doubts));
-        for (key, directory) in doubts {
+        for (key, id) in doubts {
             if self.doubt_about(key).is_some_and(Doubt::remains) {
-                lock(&self.unrecovered).insert(directory);
+                self.directories
+                    .iter()
+                    .filter(|it| it.id == id)
+                    .for_each(|it| it.set_in_doubt(true));
             }
         }
         // The placeholder of a replica that cannot be opened is no log directory.
@@ -305,7 +301,8 @@ impl ReplicaManager {
             let assigned = self.directories.iter().find(|it| self.is_assigned(&partition, it));
             let actual = partition.directory.id;
             if let Some(assigned) = assigned.filter(|it| moves::is_misplaced(actual, it.id)) {
-                self.deny_clean_shutdown(assigned);
+                // After an unclean shutdown, the controller does not rely on the replica there.
+                assigned.set_in_doubt(true);
             }
         }
         self.moves.more.notify_one();
@@ -333,7 +330,7 @@ impl Move {
 }
 
 /// Carries out the moves until the manager is closed.
-pub(in crate::storage) async fn keep_moving(manager: Weak<ReplicaManager>) {
+pub(super) async fn keep_moving(manager: Weak<ReplicaManager>) {
     let Some(more) = manager.upgrade().map(|manager| manager.moves.more.clone()) else { return };
     loop {
         more.notified().await;

@@ -10,9 +10,9 @@ use kraftig_wire::ErrorCode;
 use tokio::sync::Semaphore;
 
 use super::Move;
-use crate::storage::directories::directory::LogDirectory;
+use crate::storage::directories::LogDirectory;
+use crate::storage::hosting::{ReplicaManager, TopicRef};
 use crate::storage::partition::Partition;
-use crate::storage::{ReplicaManager, TopicRef};
 
 /// Maximum number of absent replicas whose requested directory is stored.
 const MAX_PREFERRED: usize = 10_000;
@@ -102,7 +102,10 @@ impl ReplicaManager {
     }
 
     /// Removes and returns the directory that was requested for a new replica, if it can be used.
-    pub(in crate::storage) fn take_preferred(&self, replica: &(String, i32)) -> Option<usize> {
+    pub(in crate::storage::hosting) fn take_preferred(
+        &self,
+        replica: &(String, i32),
+    ) -> Option<usize> {
         let preferred = lock(&self.moves.preferred).remove(replica)?;
         let is_usable = !preferred.is_offline() && !preferred.is_cordoned();
         self.directories.iter().position(|one| is_usable && Arc::ptr_eq(one, &preferred))

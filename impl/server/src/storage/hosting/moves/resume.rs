@@ -10,19 +10,19 @@ use kraftig_log::{Known, Log, LogConfig, LogError, copy, disk};
 use kraftig_spec::controller::{self, Image, Topic};
 use kraftig_spec::moves::{Fate, fate_of_copy};
 
-use crate::storage::directories::directory::LogDirectory;
 use crate::storage::directories::stored_offsets::{CHECKPOINTS, Ends, correct, offsets};
+use crate::storage::directories::{LogDirectory, concerns_only_files};
 use crate::storage::hosting::found::{Found, FoundIn, Unusable};
-use crate::storage::hosting::recovery::concerns_only_files;
-use crate::storage::{ReplicaManager, TopicRef, now_ms};
+use crate::storage::hosting::{ReplicaManager, TopicRef};
+use crate::storage::now_ms;
 
 /// A `-future` directory, with its log directory, topic and partition.
-pub(in crate::storage) type Leftover = (Arc<LogDirectory>, (String, i32), PathBuf);
+pub(in crate::storage::hosting) type Leftover = (Arc<LogDirectory>, (String, i32), PathBuf);
 
 impl ReplicaManager {
     /// Looks for the copy of a replica that was not found. Returns its log directory, and the
     /// replica unless that directory is offline.
-    pub(in crate::storage) fn take_copy(
+    pub(in crate::storage::hosting) fn take_copy(
         &self,
         found: &mut [FoundIn],
         topic: &Topic,
@@ -37,7 +37,8 @@ impl ReplicaManager {
             match fate_of_copy(copy::mark_of(future), directory.id == named, offline.is_some()) {
                 Fate::AwaitsSource => return offline.map(|offline| (offline, None)),
                 Fate::Replica => {
-                    let moved = finish_move(directory, found, topic, index, self.may_be_tiered);
+                    let moved =
+                        finish_move(directory, found, topic, index, self.startup.may_be_tiered);
                     if let Some(replica) = moved {
                         return Some((directory, Some(replica)));
                     }
@@ -49,7 +50,10 @@ impl ReplicaManager {
     }
 
     /// Removes and returns the copies that have not become replicas.
-    pub(in crate::storage) fn take_leftovers(&self, found: &mut [FoundIn]) -> Vec<Leftover> {
+    pub(in crate::storage::hosting) fn take_leftovers(
+        &self,
+        found: &mut [FoundIn],
+    ) -> Vec<Leftover> {
         let mut leftovers = Vec::new();
         for (directory, found) in self.directories.iter().zip(found) {
             let futures = found.futures.drain();
@@ -61,7 +65,11 @@ impl ReplicaManager {
 
     /// Starts interrupted moves from the beginning, because the source may have changed in any way
     /// since its copy was written.
-    pub(in crate::storage) fn resume_moves(&self, leftovers: Vec<Leftover>, image: &Image) {
+    pub(in crate::storage::hosting) fn resume_moves(
+        &self,
+        leftovers: Vec<Leftover>,
+        image: &Image,
+    ) {
         for (directory, (topic, index), path) in leftovers {
             let name = replica_name(&topic, index);
             let id = partition_dir::topic_id(&path);
@@ -77,13 +85,13 @@ impl ReplicaManager {
             if partition.directory.is_offline() {
                 if self.is_assigned(&partition, &directory) {
                     // The controller would take the replica for online.
-                    self.assignments.report(&partition, partition.directory.id);
-                    self.deny_clean_shutdown(&directory);
+                    self.assignments().report(partition.key(), partition.directory.id);
+                    directory.set_in_doubt(true);
                 }
                 continue;
             }
             if !Arc::ptr_eq(&partition.directory, &directory) {
-                directory.disclaim(&partition);
+                directory.disclaim(partition.name());
             }
             let has_source = partition.with_log(|_, _| ()).is_some();
             self.remove_leftover(&directory, &path, &name, has_source);
@@ -100,7 +108,7 @@ impl ReplicaManager {
             return;
         }
         let removed = if has_source || Log::check_no_records(path).is_ok() {
-            copy::discard(path, name).map(|path| self.remove_later(path, Duration::ZERO))
+            copy::discard(path, name).map(|path| self.removals.add(path, Duration::ZERO))
         } else {
             copy::set_aside(path, name).map(|aside| {
                 tracing::warn!(

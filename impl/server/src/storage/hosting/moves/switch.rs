@@ -17,10 +17,10 @@ use std::time::Duration;
 use kraftig_log::copy::MoveError;
 
 use super::{Active, Move, Step};
-use crate::storage::ReplicaManager;
-use crate::storage::directories::checkpoints::{Name, Names, Transfer};
+use crate::storage::directories::Names;
+use crate::storage::hosting::ReplicaManager;
 use crate::storage::partition::Switch;
-use crate::storage::shared::cluster::Key;
+use crate::storage::shared::Key;
 
 /// Maximum number of moves in a group. Truncations and `DeleteRecords` in both directories wait for
 /// the whole group.
@@ -68,14 +68,14 @@ impl ReplicaManager {
     /// Returns the result of each move. One that remains [`Step::Ready`] is retried later.
     fn switch_group(&self, group: &mut [Move]) -> Vec<Step> {
         let (source, target) = ((*group[0].partition.directory).clone(), group[0].target.clone());
-        let mut checkpoints = Transfer::begin(&source, &target);
+        let (mut of_source, mut of_target) = (source.checkpoints(), target.checkpoints());
         let plans: Vec<_> = group.iter().map(|one| one.partition.plan_switch()).collect();
         let entries: Vec<_> = group
             .iter()
             .zip(&plans)
-            .filter_map(|(one, plan)| plan.map(|(_, offsets)| (one.name(), offsets)))
+            .filter_map(|(one, plan)| plan.map(|(_, offsets)| (one.partition.name(), offsets)))
             .collect();
-        if !checkpoints.write_target(&entries) {
+        if !of_target.take_over(&of_source, &entries) {
             return vec![Step::Failed; group.len()];
         }
         let mut steps = vec![Step::Ready; group.len()];
@@ -88,9 +88,9 @@ impl ReplicaManager {
                     target.awaited.fetch_sub(usize::from(one.is_reported), Ordering::AcqRel);
                     let delay = Duration::from_millis(one.partition.config().file_delete_delay_ms);
                     if let Some(path) = old {
-                        self.remove_later(path, delay);
+                        self.removals.add(path, delay);
                     }
-                    moved.insert(one.name());
+                    moved.insert(one.partition.name());
                     steps[index] = Step::Moved;
                 }
                 Ok(Switch::NotYet) => {}
@@ -104,14 +104,9 @@ impl ReplicaManager {
             }
         }
         if !moved.is_empty() {
-            checkpoints.forget_source(&moved);
+            // Entries that remain do no harm.
+            of_source.forget_all(&moved);
         }
         steps
-    }
-}
-
-impl Move {
-    fn name(&self) -> Name {
-        (self.partition.topic.clone(), self.partition.index)
     }
 }

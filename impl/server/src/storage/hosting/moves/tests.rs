@@ -182,7 +182,7 @@ async fn a_cancelled_move_prevents_a_clean_shutdown_until_its_reports_are_accept
         let source = replicas.next_assignments(1).await;
         for (report, is_accepted) in [target, source].iter().zip(accepted) {
             if is_accepted {
-                replicas.confirm_assignments(report);
+                replicas.assignments().confirm(report);
             }
         }
         let clean = if accepted == [true, true] { 2 } else { 0 };

@@ -3,8 +3,8 @@
 use kraftig_spec::partition::trace::TraceRecord;
 use kraftig_spec::tiering::Record;
 
-use crate::storage::ReplicaManager;
-use crate::storage::shared::cluster::Key;
+use crate::storage::hosting::ReplicaManager;
+use crate::storage::shared::Key;
 
 impl ReplicaManager {
     /// Traces a record that has changed the catalog of a partition, before that is published.

@@ -11,13 +11,13 @@ use kraftig_spec::partition::client_trace::{Line, Partition, Topic};
 use kraftig_spec::partition::trace::{Opened, TraceRecord};
 use kraftig_spec::types::{DirectoryId, Epoch, Offset};
 
-use crate::storage::ReplicaManager;
+use crate::storage::hosting::ReplicaManager;
 use crate::storage::hosting::found::Replicas;
-use crate::storage::shared::topic_config::TopicConfig;
+use crate::storage::shared::TopicConfig;
 
 impl ReplicaManager {
     /// Traces the partitions in use whose metadata or configuration differs between the images.
-    pub(in crate::storage) fn trace_metadata(&self, old: &Image, new: &Image) {
+    pub(in crate::storage::hosting) fn trace_metadata(&self, old: &Image, new: &Image) {
         let Some(tracer) = self.cluster.tracer.get() else { return };
         let changed = self.changed_partitions(old, new);
         if !changed.is_empty() {
@@ -27,7 +27,11 @@ impl ReplicaManager {
 
     /// Traces the logs that a start has found, and that the first image does not need on this
     /// node. Each appears as a replica that is opened and deleted.
-    pub(in crate::storage) fn trace_strays(&self, directory: DirectoryId, strays: &Replicas) {
+    pub(in crate::storage::hosting) fn trace_strays(
+        &self,
+        directory: DirectoryId,
+        strays: &Replicas,
+    ) {
         let Some(tracer) = self.cluster.tracer.get() else { return };
         for (topic, replicas) in strays {
             for (partition, found) in replicas {

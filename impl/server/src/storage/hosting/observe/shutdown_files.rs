@@ -7,7 +7,7 @@ use kraftig_spec::broker::Directory;
 use kraftig_spec::broker::trace::{Line, Moment};
 use kraftig_spec::types::DirectoryId;
 
-use crate::storage::ReplicaManager;
+use crate::storage::hosting::ReplicaManager;
 use crate::trace::BrokerTrace;
 
 /// Reads the file of each log directory, if there is a trace.
@@ -31,13 +31,12 @@ impl ReplicaManager {
         trace_shutdown_files(&self.trace(), moment, self.online_directories());
     }
 
-    pub(in crate::storage) fn trace_logs_opened(&self) {
-        let clean = self.directories.iter().zip(&self.clean).filter(|(_, clean)| **clean);
-        let unchecked = clean.map(|(directory, _)| directory.id);
+    pub(in crate::storage::hosting) fn trace_logs_opened(&self) {
+        let unchecked = self.directories.iter().filter(|it| it.was_clean).map(|it| it.id);
         self.trace().lifecycle(|| Line::LogsOpened { unchecked: unchecked.collect() });
     }
 
-    pub(in crate::storage) fn trace_logs_closed(
+    pub(in crate::storage::hosting) fn trace_logs_closed(
         &self,
         directories: impl Iterator<Item = DirectoryId>,
     ) {

@@ -3,10 +3,12 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use bytes::Bytes;
-use kraftig_log::{Log, producer_entry};
+use kraftig_log::producer_entry;
 use kraftig_spec::partition::trace::StoredBatch;
 use kraftig_spec::types::{Epoch, Offset};
 use kraftig_wire::batch::{Batch, BatchHeader, StoredHeader};
+
+use crate::storage::partition::GuardedLog;
 
 /// The number of bytes per read of a log.
 const CHUNK: usize = 1 << 20;
@@ -58,7 +60,7 @@ fn hash_records(bytes: &Bytes) -> Option<u32> {
 
 /// Reads the batches from `offset` to the end of the log. Returns `None` after a disk error.
 pub(in crate::storage) fn read_back(
-    log: &mut Log,
+    log: &mut GuardedLog,
     mut offset: i64,
     hashes_records: bool,
 ) -> Option<Vec<StoredBatch>> {

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use kraftig_host::hash::HashMap;
-use kraftig_log::{AbortedTransaction, Log, producer_entry};
+use kraftig_log::{AbortedTransaction, producer_entry};
 use kraftig_spec::partition::trace::Compacted;
 use kraftig_spec::types::Offset;
 use kraftig_wire::batch::Batch;
 
+use crate::storage::partition::GuardedLog;
 use crate::storage::partition::validate::MAX_DECOMPRESSED;
 
 /// The segments that a compaction is about to replace.
@@ -32,7 +33,7 @@ struct Content {
 
 impl Replaced {
     /// Reads the segments with these offsets.
-    pub(in crate::storage) fn read(log: &mut Log, offsets: Range<i64>) -> Self {
+    pub(in crate::storage) fn read(log: &mut GuardedLog, offsets: Range<i64>) -> Self {
         let before = log.all_aborted_transactions().ok().and_then(|aborted| {
             let content = Content::read(log, &offsets, &aborted)?;
             Some((aborted, content))
@@ -41,7 +42,7 @@ impl Replaced {
     }
 
     /// Compares them with the segment that has replaced them.
-    pub(in crate::storage) fn compare(self, replica: u64, log: &mut Log) -> Compacted {
+    pub(in crate::storage) fn compare(self, replica: u64, log: &mut GuardedLog) -> Compacted {
         let Self { offsets, before } = self;
         let lost = before.and_then(|(aborted, before)| {
             let after = Content::read(log, &offsets, &aborted)?;
@@ -55,7 +56,11 @@ impl Replaced {
 }
 
 impl Content {
-    fn read(log: &mut Log, offsets: &Range<i64>, aborted: &[AbortedTransaction]) -> Option<Self> {
+    fn read(
+        log: &mut GuardedLog,
+        offsets: &Range<i64>,
+        aborted: &[AbortedTransaction],
+    ) -> Option<Self> {
         let mut content = Self::default();
         for batch in log.batches_from(offsets.start.max(log.start_offset())).ok()? {
             let batch = batch.ok()?;
@@ -100,7 +105,7 @@ impl Content {
 
     /// Returns the ends of the batches whose marker or tombstone `after` lacks. A tombstone does
     /// not count if the log has its key from the offset `rest` on.
-    fn purged(mut self, after: &Self, log: &mut Log, rest: i64) -> Option<Vec<Offset>> {
+    fn purged(mut self, after: &Self, log: &mut GuardedLog, rest: i64) -> Option<Vec<Offset>> {
         self.tombstones.retain(|key, _| !after.tombstones.contains_key(key));
         let mut later = log.batches_from(rest.max(log.start_offset())).ok()?;
         while !self.tombstones.is_empty()

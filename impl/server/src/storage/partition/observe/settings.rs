@@ -2,7 +2,7 @@
 
 use kraftig_log::LogConfig;
 
-use crate::storage::shared::topic_config::TopicConfig;
+use crate::storage::shared::TopicConfig;
 
 /// Values by the keys of [`Line::Replica`](kraftig_spec::trace::settings::Line::Replica).
 pub(in crate::storage) type UsedSettings = [(&'static str, i64); 15];

@@ -20,7 +20,7 @@ use tokio::sync::{Notify, oneshot};
 use tokio::time::timeout;
 
 use super::cluster::Key;
-use crate::storage::ReplicaManager;
+
 pub(crate) use window::{Generation, Window};
 pub(in crate::storage) use window::{Query, Served};
 
@@ -114,12 +114,6 @@ pub(crate) struct Search {
     /// `max.decompressed.message.bytes`.
     pub(crate) max_record_bytes: usize,
     pub(crate) reply: oneshot::Sender<Result<Option<TimestampedOffset>, ErrorCode>>,
-}
-
-impl ReplicaManager {
-    pub(crate) fn remote_reads(&self) -> &RemoteReads {
-        &self.cluster.remote_reads
-    }
 }
 
 impl RemoteReads {

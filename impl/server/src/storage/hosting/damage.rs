@@ -1,0 +1,108 @@
+//! The damaged replicas of a node, and the damage that only its start or its shutdown can handle.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use kraftig_log::checkpoint::{self, RECOVERY_POINT};
+use kraftig_log::{Log, LogError};
+use kraftig_spec::controller::Image;
+
+use super::ReplicaManager;
+use super::creation::New;
+use crate::storage::directories::LogDirectory;
+use crate::storage::partition::Partition;
+use crate::storage::shared::{Contained, DamageCounters, is_damaged};
+use crate::storage::upkeep::containment::decide_all;
+
+impl ReplicaManager {
+    /// Returns the replicas with holes, a lost end, or missing producers.
+    pub(crate) fn damaged(&self) -> Vec<Arc<Partition>> {
+        self.hosted_partitions(self.cluster.damages.keys(|one| is_damaged(one.condition)))
+    }
+
+    /// Waits until the damage of a log has changed since the last call. For a single caller.
+    pub(crate) async fn damage_changed(&self) {
+        self.cluster.damages.changed.notified().await;
+    }
+
+    pub(crate) fn damage_counters(&self) -> &DamageCounters {
+        &self.cluster.damages.counters
+    }
+
+    /// Returns the replicas that have set records aside, with the size of these in bytes.
+    pub(crate) fn set_aside(&self) -> Vec<(Arc<Partition>, u64)> {
+        let all = self.cluster.damages.set_aside().into_iter();
+        all.filter_map(|(key, bytes)| Some((self.hosted(key.0, key.1)?, bytes))).collect()
+    }
+
+    /// Marks the replicas that a start creates without records, although they had some and the
+    /// controller counts them as complete. Their logs have lost their topic ids, or belong to an
+    /// earlier topic. Must run before the checkpoints forget those logs.
+    pub(super) fn mark_emptied(&self, to_make: &mut [New<'_>]) {
+        let is_complete = |new: &&mut New<'_>| {
+            let partition = new.partition;
+            partition.replicas.len() > 1
+                && (partition.isr.contains(&self.node_id) || partition.elr.contains(&self.node_id))
+        };
+        let missing = to_make.iter_mut().filter(|new| new.directory.is_none());
+        let missing: Vec<_> =
+            missing.filter(|new| new.strays.is_empty()).filter(is_complete).collect();
+        if missing.is_empty() {
+            return;
+        }
+        // An unreadable checkpoint was reported when the logs were opened.
+        let read = |directory: &Arc<LogDirectory>| {
+            checkpoint::read_offsets(&directory.path.join(RECOVERY_POINT)).unwrap_or_default()
+        };
+        let listed = self.directories.iter().filter(|one| !one.is_offline()).flat_map(read);
+        let had_records: BTreeSet<_> =
+            listed.filter(|(_, offset)| *offset > 0).map(|(name, _)| name).collect();
+        for new in missing {
+            new.is_emptied = had_records.contains(&(new.topic.name.to_string(), new.index));
+        }
+    }
+
+    /// Turns the lost end of a partition's only replica into a hole. No leader could restore it,
+    /// and clients may have read other records at its offsets.
+    pub(super) fn skip_lost_end(&self, log: &mut Log, now: i64) -> Result<(), LogError> {
+        let end = log.end_offset();
+        if log.condition().lost_end.is_none() {
+            return Ok(());
+        }
+        log.skip_lost_end(now)?;
+        tracing::error!(
+            "{} has lost flushed records from offset {end} on, and there is no other replica. It \
+             continues at offset {}",
+            log.directory().display(),
+            log.end_offset()
+        );
+        // A hole is counted when the partition is created.
+        let is_uncounted = log.holes().is_empty();
+        self.damage_counters().noticed.fetch_add(is_uncounted.into(), Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Decides about the damaged replicas after all replicas have received `image`. It has
+    /// `shown_lost` in the directory `LOST`: a late copy of an assignment may affect an intact one.
+    pub(super) fn contain_in(&self, image: &Image, shown_lost: &[Arc<Partition>]) {
+        self.cluster.damages.image.store(Arc::new(image.clone()));
+        for partition in shown_lost {
+            partition.decide_containment();
+        }
+        decide_all(self, &self.cluster);
+    }
+
+    /// Ends the decisions at a shutdown. The next start would take an emptied replica that has not
+    /// resigned for a complete one, so the shutdown does not count as clean then.
+    pub(super) fn close_containment(&self) {
+        let damages = &self.cluster.damages;
+        damages.more.notify_one();
+        let is_pending = |one: &Contained| {
+            one.is_emptied && one.verdict.is_none_or(|verdict| verdict.is_withheld)
+        };
+        if !damages.keys(is_pending).is_empty() {
+            self.directories.iter().for_each(|directory| directory.set_in_doubt(true));
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! What other layers of the server use of the state that the partitions share.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use kraftig_host::sync::lock;
+use kraftig_spec::controller::Assignment;
+use tokio::sync::futures::Notified;
+
+use super::ReplicaManager;
+use crate::storage::partition::Partition;
+use crate::storage::shared::{Assignments, Catalogs, RemoteReads, Tracer};
+use crate::trace::BrokerTrace;
+
+impl ReplicaManager {
+    /// Enables traces of all replicas. Must be called before the first [`apply`](Self::apply).
+    pub(crate) fn enable_trace(&self, trace: BrokerTrace) {
+        for directory in self.directories() {
+            directory.checkpoints().enable_trace(trace.clone());
+        }
+        // Called once, so the tracer is not set yet.
+        let _ = self.cluster.tracer.set(Arc::new(Tracer::new(trace)));
+    }
+
+    /// Returns the trace of this broker.
+    pub(crate) fn trace(&self) -> BrokerTrace {
+        self.cluster.tracer.get().map(|tracer| tracer.trace.clone()).unwrap_or_default()
+    }
+
+    /// Returns the trace and a new number for a `WriteTxnMarkers` request, if there is a trace.
+    pub(crate) fn trace_of_markers(&self) -> Option<(&BrokerTrace, u64)> {
+        let tracer = self.cluster.tracer.get()?;
+        Some((&tracer.trace, tracer.marker_requests.fetch_add(1, Ordering::Relaxed)))
+    }
+
+    /// The same for a Produce request that this broker sends to itself.
+    pub(crate) fn trace_of_own_write(&self) -> Option<(&BrokerTrace, u64)> {
+        let tracer = self.cluster.tracer.get()?;
+        Some((&tracer.trace, tracer.own_writes.fetch_add(1, Ordering::Relaxed)))
+    }
+
+    /// Returns the time of a monotonic clock in milliseconds.
+    pub(crate) fn clock(&self) -> i64 {
+        self.cluster.clock()
+    }
+
+    /// Returns the number of ISR shrinks, expansions and failed changes of partitions that this
+    /// broker leads.
+    pub(crate) fn isr_changes(&self) -> [u64; 3] {
+        self.cluster.isr_changes.counts()
+    }
+
+    /// Counts an ISR change that the controller has refused or not answered.
+    pub(crate) fn isr_change_failed(&self) {
+        self.cluster.isr_changes.failed();
+    }
+
+    /// Completes when this node becomes the leader of partitions with followers, after the future
+    /// was created.
+    pub(crate) fn leads_more(&self) -> Notified<'_> {
+        self.cluster.leads_more.notified()
+    }
+
+    /// Whether followers may not have received the latest elections of this node yet.
+    pub(crate) fn has_recent_leaderships(&self) -> bool {
+        self.cluster.has_news()
+    }
+
+    /// Waits for partitions whose ISR has to change, and returns them.
+    pub(crate) async fn next_to_alter(&self) -> Vec<Arc<Partition>> {
+        self.hosted_partitions(self.cluster.to_alter.next().await)
+    }
+
+    /// Schedules another request for the ISR of a partition.
+    pub(crate) fn alter_again(&self, partition: &Partition) {
+        self.cluster.to_alter.add(partition.key());
+    }
+
+    /// Waits for partitions with a new leader or leader epoch to follow, and returns them.
+    pub(crate) async fn next_to_follow(&self) -> Vec<Arc<Partition>> {
+        self.hosted_partitions(self.cluster.to_follow.next().await)
+    }
+
+    /// Returns the replicas of tiered topics, in the order of their keys.
+    pub(crate) fn tiered(&self) -> Vec<Arc<Partition>> {
+        let keys = lock(&self.cluster.tiered).clone();
+        self.hosted_partitions(keys)
+    }
+
+    pub(crate) fn catalogs(&self) -> &Catalogs {
+        &self.cluster.catalogs
+    }
+
+    pub(crate) fn remote_reads(&self) -> &RemoteReads {
+        &self.cluster.remote_reads
+    }
+
+    pub(crate) fn assignments(&self) -> &Assignments {
+        &self.cluster.assignments
+    }
+
+    /// Waits for pending assignments, and removes and returns up to `max_count`.
+    pub(crate) async fn next_assignments(&self, max_count: usize) -> Vec<Assignment> {
+        self.assignments().next(max_count, |key| self.hosted(key.0, key.1).is_some()).await
+    }
+}
