@@ -15,9 +15,8 @@ use kraftig_mutable::mutable;
 use super::Directories;
 use super::directory::LogDirectory;
 use super::observe::trace_checkpoint;
+use super::stored_offsets::CHECKPOINTS;
 use crate::trace::BrokerTrace;
-
-const FILES: [&str; 4] = [RECOVERY_POINT, LOG_START, REPLICATION, CLEANER];
 
 /// A kind of checkpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -221,7 +220,7 @@ impl Checkpoints<'_> {
             REPLICATION => Some(offsets.high_watermark),
             _ => find(&compacted, name),
         };
-        FILES.into_iter().all(|file| {
+        CHECKPOINTS.into_iter().all(|file| {
             let (mut present, mut absent) = (Vec::new(), Names::new());
             for (name, offsets) in partitions {
                 if let Some(offset) = entry(file, name, offsets) {
@@ -237,7 +236,7 @@ impl Checkpoints<'_> {
 
     /// Removes the entries of these partitions from each file, also after a failure.
     pub(in crate::storage) fn forget_all(&mut self, gone: &Names) -> bool {
-        FILES.map(|file| self.forget(file, gone)) == [true; FILES.len()]
+        CHECKPOINTS.map(|file| self.forget(file, gone)) == [true; CHECKPOINTS.len()]
     }
 
     fn forget(&mut self, file: &'static str, gone: &Names) -> bool {

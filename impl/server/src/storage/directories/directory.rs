@@ -215,17 +215,11 @@ pub(in crate::storage) fn is_out_of_descriptors(error: &(dyn Error + 'static)) -
 }
 
 fn is_out_of_room(error: &(dyn Error + 'static)) -> bool {
-    let of_checkpoint = |error: &CheckpointError| match error {
-        CheckpointError::Disk(error) => error.is_out_of_room(),
-        CheckpointError::Malformed { .. } => false,
+    let checkpoint = match error.downcast_ref::<LogError>() {
+        Some(LogError::Disk(error)) => return error.is_out_of_room(),
+        Some(LogError::Checkpoint(error)) => Some(error),
+        _ => error.downcast_ref::<CheckpointError>(),
     };
-    if let Some(error) = error.downcast_ref::<DiskError>() {
-        return error.is_out_of_room();
-    }
-    match error.downcast_ref::<LogError>() {
-        Some(LogError::Disk(error)) => error.is_out_of_room(),
-        Some(LogError::Checkpoint(error)) => of_checkpoint(error),
-        Some(_) => false,
-        None => error.downcast_ref::<CheckpointError>().is_some_and(of_checkpoint),
-    }
+    matches!(checkpoint, Some(CheckpointError::Disk(error)) if error.is_out_of_room())
+        || error.downcast_ref::<DiskError>().is_some_and(DiskError::is_out_of_room)
 }

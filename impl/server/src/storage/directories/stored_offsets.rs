@@ -11,7 +11,7 @@ use crate::summary::Summary;
 
 /// The files with an offset for each partition.
 pub(in crate::storage) const CHECKPOINTS: [&str; 4] =
-    [RECOVERY_POINT, REPLICATION, LOG_START, CLEANER];
+    [RECOVERY_POINT, LOG_START, REPLICATION, CLEANER];
 
 /// The log end offset of each open log, by topic and partition.
 pub(in crate::storage) type Ends<'a> = HashMap<(&'a str, i32), i64>;

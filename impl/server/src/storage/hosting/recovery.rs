@@ -62,21 +62,21 @@ impl ReplicaManager {
         let list = |directory: &Arc<LogDirectory>| Contents::of(directory, &opening);
         let mut contents: Vec<_> = self.directories.iter().map(list).collect();
         mark_duplicates(&mut contents);
-        let partitions = contents.iter().map(Contents::count).sum();
+        let partitions = contents.iter().map(|it| it.replicas.len()).sum();
         let config = TopicConfig::of(&Image::default(), &self.settings, self.node_id, "").log;
         let Startup { may_be_tiered, threads, .. } = self.startup;
         let mut all = Vec::new();
-        for (directory, mut contents) in self.directories.iter().zip(contents) {
+        for (directory, contents) in self.directories.iter().zip(contents) {
             let common = Known { clean: directory.was_clean, may_be_tiered, ..Known::default() };
             let (replicas, is_complete) =
                 open(directory, &contents, common, &config, threads, &opening);
             if is_complete {
                 directory.set_in_doubt(false);
             }
-            for path in std::mem::take(&mut contents.deleted) {
+            for path in contents.deleted {
                 self.removals.add(path, Duration::ZERO);
             }
-            all.push(FoundIn { replicas, futures: contents.take_futures() });
+            all.push(FoundIn { replicas, futures: contents.futures });
             self.add_strays(directory, contents.strays);
         }
         if opening.is_out_of_descriptors() {
@@ -189,18 +189,12 @@ struct Replica {
     duplicate: Option<PathBuf>,
 }
 
-impl Replica {
-    fn new(topic: String, index: i32, path: PathBuf) -> Self {
-        Self { topic, index, path, duplicate: None }
-    }
-}
-
 /// The contents of a log directory.
 #[derive(Debug, Default)]
 struct Contents {
     replicas: Vec<Replica>,
     /// Replicas that were being moved here from another log directory.
-    futures: Vec<Replica>,
+    futures: HashMap<(String, i32), PathBuf>,
     /// Replicas whose files are to be deleted.
     deleted: Vec<PathBuf>,
     /// Replicas that were set aside.
@@ -224,22 +218,17 @@ impl Contents {
         for name in disk::list(directory)? {
             let path = directory.join(&name);
             match PartitionDir::parse(&name) {
-                Some(PartitionDir::Replica { topic, partition })
+                Some(PartitionDir::Replica { topic, partition: index })
                     if name != METADATA_DIR && check_topic_name(&topic).is_ok() =>
                 {
-                    contents.replicas.push(Replica::new(topic, partition, path));
+                    contents.replicas.push(Replica { topic, index, path, duplicate: None });
                 }
                 Some(PartitionDir::Future) => {
-                    let replica = name.rsplit_once('.').and_then(|(replica, _)| {
-                        match PartitionDir::parse(replica) {
-                            Some(PartitionDir::Replica { topic, partition }) => {
-                                Some((topic, partition))
-                            }
-                            _ => None,
-                        }
-                    });
-                    let future = replica.map(|(topic, index)| Replica::new(topic, index, path));
-                    contents.futures.extend(future);
+                    if let Some(PartitionDir::Replica { topic, partition }) =
+                        name.rsplit_once('.').and_then(|(replica, _)| PartitionDir::parse(replica))
+                    {
+                        contents.futures.insert((topic, partition), path);
+                    }
                 }
                 Some(PartitionDir::Deleted) => contents.deleted.push(path),
                 Some(PartitionDir::Stray) => contents.strays.push(path),
@@ -247,17 +236,6 @@ impl Contents {
             }
         }
         Ok(contents)
-    }
-
-    /// Returns the number of replicas.
-    fn count(&self) -> usize {
-        self.replicas.len()
-    }
-
-    /// Removes and returns the future replicas, by topic and partition.
-    fn take_futures(&mut self) -> HashMap<(String, i32), PathBuf> {
-        let futures = std::mem::take(&mut self.futures).into_iter();
-        futures.map(|replica| ((replica.topic, replica.index), replica.path)).collect()
     }
 }
 

@@ -21,7 +21,7 @@ use crate::storage::shared::{Generation, Query};
 type Searched = Result<Result<Option<TimestampedOffset>, BatchError>, LogError>;
 
 /// The result of a read.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Readable {
     pub(crate) slice: Option<ReadSlice>,
     /// The number of bytes from the offset to the end of its segment.
@@ -215,14 +215,12 @@ impl Partition {
             last_stable_offset: ends.last_stable_offset.0,
             log_start,
             aborted,
-            diverging: None,
             purges,
-            nearer: None,
             pending_for: is_pending.then_some(Duration::ZERO),
-            is_remote: false,
             may_have_empty_batch: fetched.may_have_empty_batch,
             may_be_repeated: state.has_repeated_fetch,
             changes: self.changes(),
+            ..Readable::default()
         }))
     }
 
@@ -248,14 +246,11 @@ impl Partition {
             last_stable_offset: ends.last_stable_offset.0,
             log_start: log.start.0,
             aborted: query.lists_aborted.then_some(served.aborted),
-            diverging: None,
-            purges: None,
-            nearer: None,
             pending_for: served.pending_for,
             is_remote: true,
             may_have_empty_batch: served.may_have_empty_batch,
-            may_be_repeated: false,
             changes,
+            ..Readable::default()
         }))
     }
 
@@ -298,21 +293,11 @@ impl Partition {
         let offsets = self.offsets();
         let high_watermark = offsets.map_or(-1, |offsets| offsets.high_watermark);
         Readable {
-            slice: None,
-            available: 0,
-            continues: false,
             high_watermark,
             last_stable_offset: high_watermark,
             log_start: offsets.map_or(-1, |offsets| offsets.start),
-            aborted: None,
-            diverging: None,
-            purges: None,
-            nearer: None,
-            pending_for: None,
-            is_remote: false,
-            may_have_empty_batch: false,
-            may_be_repeated: false,
             changes: self.changes(),
+            ..Readable::default()
         }
     }
 

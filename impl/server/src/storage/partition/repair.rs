@@ -52,11 +52,9 @@ impl Partition {
         let (log_start, read) =
             (log.log_start(), log.read(offset, max_bytes, true, log.end_offset()));
         drop(guard);
+        let donated = |batches| Ok(Donated { batches, log_start, high_watermark, purged_end });
         let bytes = match read {
-            Ok(None) => {
-                let batches = Bytes::new();
-                return Ok(Donated { batches, log_start, high_watermark, purged_end });
-            }
+            Ok(None) => return donated(Bytes::new()),
             Ok(Some(slice)) => slice.read().unwrap_or_default(),
             Err(LogError::OutOfRange { .. }) => return Err(ErrorCode::OFFSET_OUT_OF_RANGE),
             Err(LogError::Hole { .. }) => return Err(ErrorCode::KAFKA_STORAGE_ERROR),
@@ -64,12 +62,7 @@ impl Partition {
         };
         let len = valid_prefix(&bytes).len();
         if len > 0 {
-            return Ok(Donated {
-                batches: bytes.slice(..len),
-                log_start,
-                high_watermark,
-                purged_end,
-            });
+            return donated(bytes.slice(..len));
         }
         // The segment may have been damaged since its verification.
         self.with_log(|log, _| log.suspect(offset));

@@ -70,6 +70,10 @@ impl Partition {
     /// Writes a raised log start offset to the manifest, without the lock. Blocks.
     pub(super) fn write_start(&self) -> Result<(), ErrorCode> {
         let write = self.lock().built_log().and_then(Log::start_write);
+        self.write_manifest(write)
+    }
+
+    pub(super) fn write_manifest(&self, write: Option<ManifestWrite>) -> Result<(), ErrorCode> {
         match write.map(ManifestWrite::run) {
             // The partition may have been deleted or moved, and its directory renamed.
             Some(Err(error)) if !error.is_not_found() => Err(self.disk_failed(&error)),

@@ -177,12 +177,7 @@ impl Partition {
                 first.map_or(Ok(()), |first| self.verify_for(first))
             }
             Job::List => {
-                let write = self.with_log(|log, _| log.manifest_write()).flatten();
-                match write.map(kraftig_log::ManifestWrite::run) {
-                    // The partition may have been deleted or moved, and its directory renamed.
-                    Some(Err(error)) if !error.is_not_found() => Err(self.disk_failed(&error)),
-                    _ => Ok(()),
-                }
+                self.write_manifest(self.with_log(|log, _| log.manifest_write()).flatten())
             }
         }
     }

@@ -65,14 +65,9 @@ struct Claims {
     uncleanable: HashMap<(TopicId, i32), Option<Instant>>,
 }
 
-/// Time for which a log is skipped after its compaction has failed for lack of disk space. Other
-/// logs may need less, and free some.
-const DISK_SPACE_BACKOFF: Duration = Duration::from_mins(5);
-/// Time for which a log is skipped because of a record that is too large. The limit may be raised
-/// meanwhile.
-const RECORD_SIZE_BACKOFF: Duration = Duration::from_mins(5);
-/// Time for which a log is skipped after a sign of damage. It may be repaired meanwhile.
-const DAMAGE_BACKOFF: Duration = Duration::from_mins(5);
+/// Time for which a log is skipped after a failure that may end: other logs may free disk space,
+/// damage may be repaired, and the limit for a record may be raised.
+const FAILURE_BACKOFF: Duration = Duration::from_mins(5);
 
 impl Claims {
     /// Handles a failed compaction. An error of the files concerns only this log. A disk error
@@ -82,7 +77,7 @@ impl Claims {
         if partition.suspect_after(error) || matches!(error, LogError::Hole { .. }) {
             let Partition { topic, index, .. } = partition;
             tracing::error!("Cannot compact {topic}-{index}. Retrying in 5 minutes: {error}");
-            self.uncleanable.insert(id, Some(Instant::now() + DAMAGE_BACKOFF));
+            self.uncleanable.insert(id, Some(Instant::now() + FAILURE_BACKOFF));
             return;
         }
         if concerns_only_files(error) {
@@ -96,7 +91,7 @@ impl Claims {
         }
         partition.directory.fail(error);
         if matches!(error, LogError::Disk(disk) if disk.is_out_of_room()) {
-            self.uncleanable.insert(id, Some(Instant::now() + DISK_SPACE_BACKOFF));
+            self.uncleanable.insert(id, Some(Instant::now() + FAILURE_BACKOFF));
         }
     }
 
@@ -255,13 +250,13 @@ impl Cleaner {
             }
             Err(CompactionError::Ended) => false,
             Err(error @ CompactionError::RecordTooLarge { .. }) => {
-                let Partition { topic, topic_id, index, .. } = &*due.partition;
+                let Partition { topic, index, .. } = &*due.partition;
                 tracing::error!(
                     "Cannot compact {topic}-{index}: {error}. Raise this limit of the topic; compaction is retried every 5 minutes."
                 );
                 claims
                     .uncleanable
-                    .insert((*topic_id, *index), Some(Instant::now() + RECORD_SIZE_BACKOFF));
+                    .insert(due.partition.key(), Some(Instant::now() + FAILURE_BACKOFF));
                 false
             }
             // The partition was deleted meanwhile, and its directory renamed.
