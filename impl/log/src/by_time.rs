@@ -38,7 +38,7 @@ pub struct TimeSearch {
     /// largest known timestamp belongs to a deleted record.
     may_have_larger: bool,
     places: Vec<Place>,
-    /// That of the log at the start of the search.
+    /// The log's revision at the start of the search.
     revision: Revision,
 }
 

@@ -20,6 +20,7 @@ use kraftig_spec::types::TopicId;
 
 use crate::checkpoint::{self, LEADER_EPOCH, PARTITION_METADATA};
 use crate::disk::{self, DiskError, File};
+use crate::epochs::EpochFile;
 use crate::log::{Files, Log};
 use crate::manifest::ManifestWrite;
 use crate::partition_dir::{marked_name, name_conflict};
@@ -351,6 +352,7 @@ impl Log {
         self.flushes.reset(self.end);
         self.flushes.note_new_name();
         self.files = Files::Present;
+        self.epochs = EpochFile::new(self.epochs.clone());
         Ok(old)
     }
 

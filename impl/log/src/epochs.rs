@@ -164,11 +164,12 @@ impl Log {
         if self.epochs.is_unwritten { self.store_epochs(self.epochs.clone()) } else { Ok(()) }
     }
 
-    /// Removes the epochs before the log start offset. `must_write`: the file differs anyway.
-    pub(crate) fn trim_epochs(&mut self, must_write: bool) -> Result<(), DiskError> {
+    /// Removes the epochs before the log start offset. Writes the file in the metadata log, and
+    /// if it `is_outdated` for another reason.
+    pub(crate) fn trim_epochs(&mut self, is_outdated: bool) -> Result<(), DiskError> {
         let log_start = self.log_start();
         self.epochs.has_obsolete |= self.epochs.epochs.truncate_from_start(log_start);
-        if must_write || self.epochs.has_obsolete && self.is_metadata {
+        if is_outdated || self.epochs.has_obsolete && self.is_metadata {
             self.shorten_epochs(self.epochs.clone())?;
         }
         Ok(())

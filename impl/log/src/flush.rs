@@ -13,7 +13,7 @@ use crate::log::Log;
 use crate::producers;
 use crate::segment::log_path;
 
-/// What a power loss can take from a log.
+/// The flush state of a log.
 #[derive(Debug)]
 pub(crate) struct Flushes {
     /// The recovery point.

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use kraftig_spec::partition::Epochs;
-use kraftig_spec::repair::start::{self, Belief, Way};
+use kraftig_spec::repair::start::{self, OpenMode, Plan};
 use kraftig_wire::batch::StoredHeader;
 
 use crate::batches::first_offset_of;
@@ -23,7 +23,7 @@ pub(crate) struct Loader<'a> {
     is_metadata: bool,
     config: &'a LogConfig,
     /// New holes are added to its manifest.
-    pub(crate) belief: Belief,
+    pub(crate) plan: Plan,
     /// The epochs in their file, or `None` if they must be recovered from the batches.
     stored_epochs: Option<&'a Epochs>,
     pub(crate) epochs: Epochs,
@@ -44,15 +44,15 @@ impl<'a> Loader<'a> {
         directory: &'a Path,
         is_metadata: bool,
         config: &'a LogConfig,
-        belief: Belief,
+        plan: Plan,
         stored_epochs: Option<&'a Epochs>,
     ) -> Self {
         Self {
             directory,
             is_metadata,
             config,
-            end: belief.segments.first().map_or(belief.manifest.start, |first| first.file.base),
-            belief,
+            end: plan.segments.first().map_or(plan.manifest.start, |first| first.file.base),
+            plan,
             stored_epochs,
             epochs: stored_epochs.cloned().unwrap_or_default(),
             recovery: Recovery::default(),
@@ -66,21 +66,24 @@ impl<'a> Loader<'a> {
     pub(crate) fn open_segments(&mut self, now: i64) -> Result<Vec<Segment>, LogError> {
         let directory = self.directory;
         let mut segments = Vec::new();
-        for planned in std::mem::take(&mut self.belief.segments) {
+        for planned in self.plan.segments.clone() {
             let (base, mut segment) = (planned.file.base, Segment::open(planned.file, now));
-            let opened = match self.belief.way(&planned, self.end, self.recovery.damage.is_some()) {
-                Way::Load => self.load(&mut segment, &planned, true)?,
-                Way::Reindex => self.load(&mut segment, &planned, false)?,
-                Way::Recover => self.recover(&mut segment, &planned, segments.is_empty())?,
-                Way::Salvage => None,
-                Way::Remove => {
-                    let gap = || format!("segment {base} cannot follow offset {}", self.end);
-                    self.recovery.damage.get_or_insert_with(gap);
-                    self.recovery.bytes_lost += u64::from(segment.size);
-                    segment.remove(directory)?;
-                    continue;
-                }
-            };
+            let opened =
+                match self.plan.open_mode(&planned, self.end, self.recovery.damage.is_some()) {
+                    OpenMode::Load => self.load(&mut segment, &planned, true)?,
+                    OpenMode::Reindex => self.load(&mut segment, &planned, false)?,
+                    OpenMode::Recover => {
+                        self.recover(&mut segment, &planned, segments.is_empty())?
+                    }
+                    OpenMode::Salvage => None,
+                    OpenMode::Remove => {
+                        let gap = || format!("segment {base} cannot follow offset {}", self.end);
+                        self.recovery.damage.get_or_insert_with(gap);
+                        self.recovery.bytes_lost += u64::from(segment.size);
+                        segment.remove(directory)?;
+                        continue;
+                    }
+                };
             if !planned.is_flushed && !self.is_metadata {
                 self.rebuild_from = self.rebuild_from.min(base);
             }
@@ -93,7 +96,7 @@ impl<'a> Loader<'a> {
             self.end = self.end.max(end);
             if planned.next_base.is_some() && self.recovery.damage.is_none() {
                 // A flushed segment always counts as reaching the next one.
-                self.gaps.extend(self.belief.gap(&planned, self.end).map(|gap| gap.start));
+                self.gaps.extend(self.plan.gap(&planned, self.end).map(|gap| gap.start));
                 // If the disk is full, the indexes stay in memory.
                 ignore_full_disk(segment.seal(directory))?;
             }
@@ -124,7 +127,7 @@ impl<'a> Loader<'a> {
         uses_indexes: bool,
     ) -> Result<Option<i64>, LogError> {
         let start::Segment { entry, next_base, .. } = *planned;
-        let expected_end = self.belief.expected_end(planned);
+        let expected_end = self.plan.expected_end(planned);
         let mut last = None;
         let mut loaded = match next_base {
             _ if !uses_indexes => None,
@@ -166,7 +169,7 @@ impl<'a> Loader<'a> {
         // The end and the last epoch are used before the segment is verified.
         let is_doubtful = expected_end.is_some_and(|it| it != end)
             || last.is_some_and(|last| {
-                contradicts(&self.epochs, self.belief.manifest.epochs_from, &last)
+                contradicts(&self.epochs, self.plan.manifest.epochs_from, &last)
             });
         Ok((next_base.is_some() || self.is_metadata || !is_doubtful).then_some(end))
     }
@@ -188,13 +191,13 @@ impl<'a> Loader<'a> {
         }
         let epochs = self.stored_epochs.cloned().unwrap_or_default();
         let mut inspection =
-            Inspection::at_start(self.directory, &self.belief, planned, epochs, self.config)?;
+            Inspection::at_start(self.directory, &self.plan, planned, epochs, self.config, false)?;
         let mut survey = inspection.run_now()?;
-        if let Some(lost) = self.belief.lost_tail(planned, survey.end()) {
+        if let Some(lost) = self.plan.lost_tail(planned, survey.end()) {
             inspection.holes.insert(typed(&lost));
             survey = inspection.run_now()?;
         }
-        let torn = inspection.find_torn(&survey, self.belief.manifest.start)?;
+        let torn = inspection.find_torn(&survey, self.plan.manifest.start)?;
         if let Some(torn) = torn {
             inspection.offsets.end = torn;
             survey = inspection.run_now()?;
@@ -205,13 +208,13 @@ impl<'a> Loader<'a> {
         }
         let path = inspection.path.display();
         for hole in holes_within(&survey.holes, base..end) {
-            if let Some(hole) = self.belief.manifest.add_hole(&hole) {
+            if let Some(hole) = self.plan.manifest.add_hole(&hole) {
                 let damage = || format!("{path} lacks offsets {} to {}", hole.start, hole.end - 1);
                 self.recovery.damage_kept.get_or_insert_with(damage);
             }
         }
         if !is_flushed && !is_last {
-            self.gaps.extend(self.belief.gap(planned, survey.end()).map(|gap| gap.start));
+            self.gaps.extend(self.plan.gap(planned, survey.end()).map(|gap| gap.start));
         }
         segment.distrust(end, entry.as_ref());
         segment.adopt(self.directory, end, survey)?;
@@ -236,8 +239,7 @@ impl<'a> Loader<'a> {
         planned: &start::Segment,
         is_first: bool,
     ) -> Result<Option<i64>, LogError> {
-        let (contiguous, recovery_point) =
-            (self.is_metadata, self.belief.checkpoints.recovery_point);
+        let (contiguous, recovery_point) = (self.is_metadata, self.plan.checkpoints.recovery_point);
         let (base, size) = (segment.base, segment.size);
         let before = self.epochs.clone();
         if contiguous && is_first {
@@ -255,7 +257,7 @@ impl<'a> Loader<'a> {
                 if contiguous {
                     check_epoch(header, self.epochs.latest())?;
                 } else if let Some(stored) = self.stored_epochs {
-                    let is_other = contradicts(stored, self.belief.manifest.epochs_from, header);
+                    let is_other = contradicts(stored, self.plan.manifest.epochs_from, header);
                     // An older file of epochs contradicts only the last, unflushed batches.
                     if is_other && next < recovery_point || was_other && !is_other {
                         return Err(Rejection::Damaged);
@@ -275,11 +277,11 @@ impl<'a> Loader<'a> {
             })?;
         let has_wrong_epoch = match (self.stored_epochs, planned.next_base) {
             (Some(stored), Some(next)) if was_other => {
-                begins_in_epochs(self.directory, next, stored, self.belief.manifest.epochs_from)?
+                begins_in_epochs(self.directory, next, stored, self.plan.manifest.epochs_from)?
             }
             _ => false,
         };
-        let is_intact = |end| !has_wrong_epoch && self.belief.lost_tail(planned, end).is_none();
+        let is_intact = |end| !has_wrong_epoch && self.plan.lost_tail(planned, end).is_none();
         let Some(scan) = scan.filter(|scan| scan.damage.is_some() || is_intact(scan.end)) else {
             self.epochs = before;
             return Ok(None);

@@ -66,7 +66,7 @@ pub(crate) enum Files {
     /// time, and creating files is the main cost of a new partition.
     Absent,
     /// The stored manifest still requests a [restart](crate::tiers), and the log is empty.
-    Void,
+    Restarting,
     Present,
 }
 
@@ -172,7 +172,7 @@ impl Log {
     pub(crate) fn make(&mut self) -> Result<(), LogError> {
         match self.files {
             Files::Present => return Ok(()),
-            Files::Void => return self.finish_restart(),
+            Files::Restarting => return self.finish_restart(),
             Files::Absent => {}
         }
         self.claim_directory()?;

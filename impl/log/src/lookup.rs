@@ -52,7 +52,7 @@ struct SegmentQuery {
     /// may be read.
     up_to: Option<i64>,
     continues: bool,
-    /// That of the log at the start of the search.
+    /// The log's revision at the start of the search.
     revision: Revision,
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use kraftig_mutable::mutable;
 use kraftig_spec::partition::Epochs;
-use kraftig_spec::repair::start::{self, Belief, Checkpoints, Facts};
+use kraftig_spec::repair::start::{self, Checkpoints, Facts, Plan};
 use kraftig_spec::types::TopicId;
 
 use crate::checkpoint::{self, CheckpointError, LEADER_EPOCH, PARTITION_METADATA};
@@ -53,21 +53,21 @@ pub struct Known {
 }
 
 impl Known {
-    /// Passes the facts about the log in `directory` to the core.
-    pub(crate) fn believe(
+    /// Returns the core's plan for the log in `directory`.
+    pub(crate) fn plan(
         &self,
         directory: &Path,
         manifest: Option<&Manifest>,
         files: &[start::File],
         has_epochs: bool,
         config: &LogConfig,
-    ) -> Result<Belief, DiskError> {
+    ) -> Result<Plan, DiskError> {
         let Self { recovery_point, high_watermark, compacted_end, may_be_tiered, .. } = *self;
         let (is_clean, start, is_metadata) = (self.clean, self.start_offset, self.contiguous);
         let checkpoints =
             Checkpoints { is_clean, recovery_point, start, high_watermark, compacted_end };
         let facts = Facts { checkpoints, manifest, files, has_epochs, is_metadata, may_be_tiered };
-        start::believe(&facts, |base| {
+        start::plan(&facts, |base| {
             Inspection::new(log_path(directory, base), base..i64::MAX, 0, config).find_end(None)
         })
     }
@@ -118,14 +118,14 @@ impl Log {
         let files = files.collect::<Result<Vec<_>, _>>()?;
         let stored_epochs = stored_epochs(directory, &files)?;
         let has_epochs = stored_epochs.is_some();
-        let belief = known.believe(directory, stored.as_ref(), &files, has_epochs, &config)?;
-        let damage_kept = restore_absent(directory, topic_id, &belief)?;
+        let plan = known.plan(directory, stored.as_ref(), &files, has_epochs, &config)?;
+        let damage_kept = restore_absent(directory, topic_id, &plan)?;
         let mut loader =
-            Loader::new(directory, known.contiguous, &config, belief, stored_epochs.as_ref());
+            Loader::new(directory, known.contiguous, &config, plan, stored_epochs.as_ref());
         let segments = loader.open_segments(now)?;
-        let Loader { belief, mut epochs, mut recovery, end, rebuild_from, gaps, .. } = loader;
+        let Loader { plan, mut epochs, mut recovery, end, rebuild_from, gaps, .. } = loader;
         let files = segments.iter().map(|it| start::File { base: it.base, size: it.size });
-        let conclusion = belief.conclude(&files.collect::<Vec<_>>(), end);
+        let conclusion = plan.conclude(&files.collect::<Vec<_>>(), end);
         recovery.damage_kept = damage_kept.or(recovery.damage_kept);
         recovery.ignored_start = conclusion.ignored_start;
         epochs.truncate_from_end(conclusion.epochs_end);
@@ -162,8 +162,8 @@ impl Log {
         Ok((log, recovery))
     }
 
-    /// Writes the manifest if the log has one, or has damage. Until then, the checkpoint has its
-    /// log start offset.
+    /// Writes the manifest if the log has one, or has damage. Without that file, the checkpoint has
+    /// the log start offset.
     fn store_conclusion(&mut self, manifest: Manifest) -> Result<(), LogError> {
         if self.manifest.is_some() || manifest.has_damage() {
             return self.update_manifest(|stored| *stored = manifest);
@@ -179,24 +179,24 @@ impl Log {
 fn restore_absent(
     directory: &Path,
     topic_id: Option<TopicId>,
-    belief: &Belief,
+    plan: &Plan,
 ) -> Result<Option<String>, DiskError> {
-    if belief.is_list_outdated {
+    if plan.is_list_outdated {
         tracing::warn!(
             "The manifest {} is older than the segments. Ignoring their list",
             directory.join(MANIFEST).display()
         );
     }
-    if let Some(stored) = &belief.stores_first {
+    if let Some(stored) = &plan.interim_manifest {
         disk::replace(&directory.join(MANIFEST), manifest::text(stored, topic_id).as_bytes())?;
     }
-    for base in &belief.absent {
+    for base in &plan.absent {
         disk::create(&log_path(directory, *base))?;
     }
-    if !belief.absent.is_empty() {
+    if !plan.absent.is_empty() {
         disk::sync_dir(directory)?;
     }
-    Ok(belief.first_missing.map(|it| format!("{} is missing", log_path(directory, it).display())))
+    Ok(plan.first_missing.map(|it| format!("{} is missing", log_path(directory, it).display())))
 }
 
 /// Returns the content of a file, or `None` if it is damaged. Other errors are returned, because

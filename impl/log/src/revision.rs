@@ -8,7 +8,6 @@ pub(crate) struct Revision {
 }
 
 impl Revision {
-    /// A flush that began before a truncation does not cover records that are appended after it.
     pub(crate) fn truncations(self) -> u64 {
         self.truncations
     }

@@ -4,7 +4,7 @@ use std::ops::{Range, RangeInclusive};
 use std::path::{Path, PathBuf};
 
 use kraftig_spec::partition::Epochs;
-use kraftig_spec::repair::start::{self, Belief};
+use kraftig_spec::repair::start::{self, Plan};
 use kraftig_spec::repair::{EpochScan, Holes, Scan};
 use kraftig_spec::types::Offset;
 use kraftig_wire::batch::StoredHeader;
@@ -103,10 +103,11 @@ impl Inspection {
     /// Returns the inspection of a segment at a start. It reads the last one to find its end.
     pub(crate) fn at_start(
         directory: &Path,
-        belief: &Belief,
+        plan: &Plan,
         segment: &start::Segment,
         epochs: Epochs,
         config: &LogConfig,
+        is_old: bool,
     ) -> Result<Self, DiskError> {
         let start::Segment { file, next_base, entry, .. } = *segment;
         let offsets = file.base..next_base.unwrap_or(i64::MAX);
@@ -114,14 +115,15 @@ impl Inspection {
         let mut inspection = Self {
             digest: entry.and_then(|entry| entry.digest),
             is_dense: entry.is_some_and(|entry| entry.is_dense),
-            holes: belief.manifest.holes.clone(),
+            holes: plan.manifest.holes.clone(),
             epochs,
-            epochs_from: belief.manifest.epochs_from,
-            unflushed_from: belief.torn_from(segment),
+            epochs_from: plan.manifest.epochs_from,
+            unflushed_from: plan.torn_from(segment),
+            is_old,
             ..Self::new(log_path(directory, file.base), offsets, size, config)
         };
         if next_base.is_none() {
-            inspection.offsets.end = inspection.find_end(belief.expected_end(segment))?;
+            inspection.offsets.end = inspection.find_end(plan.expected_end(segment))?;
         }
         Ok(inspection)
     }

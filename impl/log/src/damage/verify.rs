@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use kraftig_spec::partition::Epochs;
 use kraftig_spec::repair::LostEnd;
-use kraftig_spec::repair::start::{self, Belief, Checkpoints};
+use kraftig_spec::repair::start::{self, Checkpoints, Plan};
 use kraftig_spec::types::Offset;
 
 use super::derived::{AbortReplay, IndexCheck};
@@ -66,13 +66,13 @@ pub fn partition(directory: &Path, known: Known) -> Result<Report, LogError> {
         Ok(start::File { base: *base, size: u32::try_from(length).unwrap_or(u32::MAX) })
     };
     let files = bases.iter().map(file).collect::<Result<Vec<_>, DiskError>>()?;
-    let belief = known.believe(directory, stored.as_ref(), &files, true, &LogConfig::default())?;
+    let plan = known.plan(directory, stored.as_ref(), &files, true, &LogConfig::default())?;
     let entries = unless_malformed(checkpoint::read_epochs(&directory.join(LEADER_EPOCH)))?;
     let epochs = entries.and_then(|entries| Epochs::from_entries(entries).ok());
-    let (segments, start) = (belief.segments.clone(), belief.manifest.start);
+    let (segments, start) = (plan.segments.clone(), plan.manifest.start);
     let has_wrong_epochs = epochs.is_none();
     let mut check =
-        Check { directory, belief, has_wrong_epochs, epochs: epochs.unwrap_or_default(), report };
+        Check { directory, plan, has_wrong_epochs, epochs: epochs.unwrap_or_default(), report };
     let mut end = bases.first().copied().unwrap_or(start);
     for segment in segments.iter().filter(|it| present.binary_search(&it.file.base).is_ok()) {
         end = check.segment(segment)?;
@@ -95,7 +95,7 @@ fn unless_malformed<T>(read: Result<T, CheckpointError>) -> Result<Option<T>, Di
 struct Check<'a> {
     directory: &'a Path,
     /// The holes that are found are added to its manifest.
-    belief: Belief,
+    plan: Plan,
     epochs: Epochs,
     has_wrong_epochs: bool,
     report: Report,
@@ -108,10 +108,8 @@ impl Check<'_> {
         self.report.segments += 1;
         self.report.bytes += disk::len(&log_path(self.directory, file.base))?;
         let (epochs, config) = (self.epochs.clone(), LogConfig::default());
-        let inspection = Inspection {
-            is_old: true,
-            ..Inspection::at_start(self.directory, &self.belief, segment, epochs, &config)?
-        };
+        let inspection =
+            Inspection::at_start(self.directory, &self.plan, segment, epochs, &config, true)?;
         let (base, size) = (file.base, inspection.size);
         let paths = Paths::new(self.directory, base);
         // After a crash, the index files of the last segments may be preallocated.
@@ -125,15 +123,15 @@ impl Check<'_> {
             aborts.batch(batch);
         })?;
         let survey = survey.expect("only the pace ends an inspection");
-        let torn = inspection.find_torn(&survey, self.belief.manifest.start)?;
+        let torn = inspection.find_torn(&survey, self.plan.manifest.start)?;
         for hole in holes_within(&survey.holes, base..torn.unwrap_or(inspection.offsets.end)) {
-            self.belief.manifest.add_hole(&hole);
+            self.plan.manifest.add_hole(&hole);
         }
         if let Some(torn) = torn {
             return Ok(torn);
         }
-        if let Some(lost) = self.belief.lost_tail(segment, survey.end()) {
-            self.belief.manifest.add_hole(&lost);
+        if let Some(lost) = self.plan.lost_tail(segment, survey.end()) {
+            self.plan.manifest.add_hole(&lost);
         }
         if is_flushed && survey.is_intact && size > 0 {
             self.has_wrong_epochs |= survey.contradicts_epochs;
@@ -154,13 +152,13 @@ impl Check<'_> {
 
     /// Completes the report of a log with these offsets.
     fn finish(mut self, names: &[String], offsets: Range<i64>) -> Result<Report, DiskError> {
-        let Checkpoints { is_clean, recovery_point, high_watermark, .. } = self.belief.checkpoints;
+        let Checkpoints { is_clean, recovery_point, high_watermark, .. } = self.plan.checkpoints;
         let end = offsets.end;
         let [at, flushed, committed] = [end, recovery_point, high_watermark].map(Offset);
         let found = LostEnd::at_start(at, flushed, committed).map(|_| recovery_point);
-        let stored = self.belief.manifest.lost_end.filter(|lost| lost.is_short(at));
+        let stored = self.plan.manifest.lost_end.filter(|lost| lost.is_short(at));
         self.report.lost_end = found.max(stored.map(|lost| lost.committed.0)).map(|it| end..it);
-        self.report.holes = holes_within(&self.belief.manifest.holes, offsets).collect();
+        self.report.holes = holes_within(&self.plan.manifest.holes, offsets).collect();
         // A crash may leave these files incomplete.
         if is_clean {
             let wrong_epochs = self.has_wrong_epochs.then(|| self.directory.join(LEADER_EPOCH));

@@ -44,7 +44,7 @@ pub(super) fn read_remains(
 pub struct CutCopy {
     offset: i64,
     directory: PathBuf,
-    /// The counts of the log when the copy began.
+    /// The log's revision when the copy began.
     revision: Revision,
     parts: Vec<Part>,
 }

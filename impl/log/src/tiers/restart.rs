@@ -70,7 +70,7 @@ impl Log {
         now: i64,
     ) -> Result<Self, LogError> {
         let empty = Self::empty(directory.to_path_buf(), TopicId::default(), None, config, now);
-        let mut log = Self { topic_id, is_metadata: false, files: Files::Void, ..empty };
+        let mut log = Self { topic_id, is_metadata: false, files: Files::Restarting, ..empty };
         log.forget_records(manifest.restart_at.unwrap_or(manifest.start), now);
         log.set_manifest(Manifest { restart_at: None, ..manifest.clone() });
         // The process may have ended before the manifest was durable.
@@ -92,7 +92,7 @@ impl Log {
         self.revision.note_truncation();
         self.forget_records(start, now);
         self.set_manifest(self.empty_manifest(start));
-        self.files = Files::Void;
+        self.files = Files::Restarting;
         Ok(())
     }
 

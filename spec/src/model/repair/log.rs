@@ -159,14 +159,14 @@ impl Log {
         };
         let manifest = Some(&self.manifest());
         let facts = Facts { checkpoints, manifest, files: &files, ..Facts::default() };
-        let Ok(belief) = start::believe(&facts, |base| Ok::<_, Infallible>(base + 1));
+        let Ok(plan) = start::plan(&facts, |base| Ok::<_, Infallible>(base + 1));
         for offset in self.offsets() {
-            let is_absent = belief.absent.contains(&offset.into());
+            let is_absent = plan.absent.contains(&offset.into());
             if is_absent || self.batches[usize::from(offset)].file == File::Decayed {
                 self.batch_mut(offset).file = File::Flipped;
             }
         }
-        let manifest = belief.conclude(&files, self.end().into()).manifest;
+        let manifest = plan.conclude(&files, self.end().into()).manifest;
         (self.start, self.holes) = (manifest.start as u8, manifest.holes);
         self.lost_end = manifest.lost_end.map(|lost| narrow(lost.committed));
         if self.end() < self.flushed {

@@ -1,8 +1,8 @@
-//! What a start believes among the manifest, the checkpoints, the leader epochs and the segments.
+//! Decides what counts at a start: the manifest, the checkpoints, the epochs or the segments.
 //!
-//! 1. The loader collects the [`Facts`], and [`believe`] compares them.
-//! 2. It creates the [absent](Belief::absent) files, and opens each segment in its [`Way`].
-//! 3. [`Belief::conclude`] compares the end that it has reached with the end that was expected.
+//! 1. The loader collects the [`Facts`], and [`plan`] compares them.
+//! 2. It creates the [absent](Plan::absent) files, and opens each segment in its [`OpenMode`].
+//! 3. [`Plan::conclude`] compares the end that it has reached with the end that was expected.
 //!
 //! Only the manifest has a checksum, so it has precedence. No crash may look like damage.
 
@@ -41,7 +41,7 @@ pub struct File {
     pub size: u32,
 }
 
-/// What a start knows before it reads a segment.
+/// The inputs that a start has before it reads a segment.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Facts<'a> {
     /// The checkpoints.
@@ -60,14 +60,14 @@ pub struct Facts<'a> {
 
 /// How a segment is opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Way {
+pub enum OpenMode {
     /// Use its indexes.
     Load,
     /// Read its headers, for the indexes and the leader epochs.
     Reindex,
     /// Check each batch, and truncate it at the first one that a crash has damaged.
     Recover,
-    /// Find its holes. This also follows if one of the other ways meets damage in flushed batches.
+    /// Find its holes. This also follows if another mode meets damage in flushed batches.
     Salvage,
     /// Delete it, because the log ends before it.
     Remove,
@@ -87,9 +87,9 @@ pub struct Segment {
     has_hole: bool,
 }
 
-/// The result of [`believe`].
+/// The result of [`plan`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Belief {
+pub struct Plan {
     /// The start, the known damage, and the entries that fit the names of the segments. The loader
     /// adds the holes that it finds.
     pub manifest: Manifest,
@@ -97,9 +97,9 @@ pub struct Belief {
     pub segments: Vec<Segment>,
     /// The base offsets of those that have to be created, as empty files.
     pub absent: Vec<i64>,
-    /// The manifest to store before that. An empty file without its hole would look like the work
-    /// of compaction.
-    pub stores_first: Option<Manifest>,
+    /// The manifest to store before the absent files are created. An empty file without its hole
+    /// would look like the work of compaction.
+    pub interim_manifest: Option<Manifest>,
     /// The first absent segment that is a new hole.
     pub first_missing: Option<i64>,
     /// Whether the manifest is older than the segments, so that its entries are ignored.
@@ -128,10 +128,7 @@ pub struct Conclusion {
 
 /// Compares the facts. `read_end` returns the end of the batches in the file with a base offset. It
 /// is called only for a file that differs from the manifest, and precedes a missing one.
-pub fn believe<E>(
-    facts: &Facts<'_>,
-    read_end: impl FnMut(i64) -> Result<i64, E>,
-) -> Result<Belief, E> {
+pub fn plan<E>(facts: &Facts<'_>, read_end: impl FnMut(i64) -> Result<i64, E>) -> Result<Plan, E> {
     let Facts { mut checkpoints, files, has_epochs, is_metadata, may_be_tiered, .. } = *facts;
     let mut bases: Vec<i64> = files.iter().map(|file| file.base).collect();
     let first = bases.first().copied().unwrap_or(checkpoints.start.max(0));
@@ -164,7 +161,7 @@ pub fn believe<E>(
         }
         absent.push(offsets.start);
     }
-    let stores_first = (!missing.is_empty()).then(|| manifest.clone());
+    let interim_manifest = (!missing.is_empty()).then(|| manifest.clone());
 
     let mut files = files.to_vec();
     files.extend(absent.iter().map(|base| File { base: *base, size: 0 }));
@@ -173,11 +170,11 @@ pub fn believe<E>(
     let segment = |(index, file): (usize, &File)| {
         Segment::new(*file, files.get(index + 1).map(|next| next.base), &manifest, checkpoints)
     };
-    Ok(Belief {
+    Ok(Plan {
         segments: files.iter().enumerate().map(segment).collect(),
         manifest,
         absent,
-        stores_first,
+        interim_manifest,
         first_missing,
         is_list_outdated,
         checkpoints,
@@ -222,44 +219,50 @@ fn fit_entries(manifest: &mut Manifest, files: &[File]) -> i64 {
 }
 
 impl Segment {
-    fn new(file: File, next_base: Option<i64>, manifest: &Manifest, known: Checkpoints) -> Self {
+    fn new(
+        file: File,
+        next_base: Option<i64>,
+        manifest: &Manifest,
+        checkpoints: Checkpoints,
+    ) -> Self {
         let offsets = Offset(file.base)..Offset(next_base.unwrap_or(i64::MAX));
         let is_inside = |hole: &Range<Offset>| hole.start < offsets.end && offsets.start < hole.end;
         Self {
             file,
             next_base,
             entry: manifest.entry(file.base).copied(),
-            is_flushed: known.is_clean || next_base.is_some_and(|it| it <= known.recovery_point),
+            is_flushed: checkpoints.is_clean
+                || next_base.is_some_and(|it| it <= checkpoints.recovery_point),
             has_hole: manifest.holes.ranges().iter().any(is_inside),
         }
     }
 }
 
 #[mutable]
-impl Belief {
+impl Plan {
     /// Returns how a segment is opened after the earlier ones have reached `end`. `is_cut`: one of
     /// them was truncated or removed.
-    pub fn way(&self, segment: &Segment, end: i64, is_cut: bool) -> Way {
+    pub fn open_mode(&self, segment: &Segment, end: i64, is_cut: bool) -> OpenMode {
         if is_cut || self.is_metadata && segment.file.base != end {
-            Way::Remove
+            OpenMode::Remove
         } else if segment.has_hole || segment.entry.is_some_and(|it| it.size != segment.file.size) {
-            Way::Salvage
+            OpenMode::Salvage
         } else if !segment.is_flushed {
-            Way::Recover
+            OpenMode::Recover
         } else if self.has_epochs {
-            Way::Load
+            OpenMode::Load
         } else {
-            Way::Reindex
+            OpenMode::Reindex
         }
     }
 
-    /// Returns the offset from which a torn write may explain the damage of a segment. One that
-    /// had a hole was flushed then, and got no more batches.
+    /// Returns the offset from which a torn write may explain the damage of a segment. A segment is
+    /// flushed before its hole is stored, and gets no more batches.
     pub fn torn_from(&self, segment: &Segment) -> Option<i64> {
         (!segment.is_flushed && !segment.has_hole).then_some(self.checkpoints.recovery_point)
     }
 
-    /// Returns the log end offset of a clean shutdown, if it is known. Without its checkpoint, the
+    /// Returns the log end offset of a clean shutdown, if it is checkpoints. Without its checkpoint, the
     /// recovery point is from the manifest, and only reaches the base of the `last` segment.
     pub fn expected_end(&self, last: &Segment) -> Option<i64> {
         let Checkpoints { is_clean, recovery_point, .. } = self.checkpoints;
@@ -272,7 +275,7 @@ impl Belief {
         (!gap.is_empty()).then_some(gap)
     }
 
-    /// Returns that gap if it is a hole, because a part of it was flushed.
+    /// Returns the [gap](Self::gap) if it is a hole, because a part of it was flushed.
     pub fn lost_tail(&self, segment: &Segment, end: i64) -> Option<Range<i64>> {
         let Checkpoints { is_clean, recovery_point, compacted_end, .. } = self.checkpoints;
         self.gap(segment, end).filter(|gap| {
@@ -283,32 +286,33 @@ impl Belief {
 
     /// Concludes from the `files` that remain, and the `end` of their batches.
     pub fn conclude(self, files: &[File], end: i64) -> Conclusion {
-        let Self { mut manifest, checkpoints: known, listed_start, .. } = self;
-        let is_beyond = known.start > end.max(listed_start.unwrap_or(0));
+        let Self { mut manifest, checkpoints, listed_start, .. } = self;
+        let is_beyond = checkpoints.start > end.max(listed_start.unwrap_or(0));
         let is_ignored = is_beyond && files.iter().any(|file| file.size > 0);
         if listed_start.is_none() {
             let start = if is_ignored { files[0].base } else { manifest.start };
             // A start that is too low is corrected by the metadata of the remote segments.
-            let remote_start = if is_ignored { 0 } else { known.start.max(0) };
+            let remote_start = if is_ignored { 0 } else { checkpoints.start.max(0) };
             let is_tiered = self.may_be_tiered && start <= end;
             manifest.set_starts(if is_tiered { remote_start } else { start }, start);
         }
 
         let [reached, recovery_point, high_watermark] =
-            [end.max(manifest.start), known.recovery_point, known.high_watermark].map(Offset);
+            [end.max(manifest.start), checkpoints.recovery_point, checkpoints.high_watermark]
+                .map(Offset);
         let lost = LostEnd::at_start(reached, recovery_point, high_watermark);
         let lost = lost.map(|lost| lost.and(manifest.lost_end));
         manifest.lost_end = lost.or(manifest.lost_end);
-        manifest.was_flushed = manifest.was_flushed.max(lost.map(|_| known.recovery_point));
+        manifest.was_flushed = manifest.was_flushed.max(lost.map(|_| checkpoints.recovery_point));
         manifest.holes.remove(&(Offset(end)..Offset(i64::MAX)));
         manifest.unlist(&(files.last().map_or(end, |active| active.base)..i64::MAX));
         Conclusion {
             manifest,
-            flushed: if known.is_clean { end } else { known.recovery_point.min(end) },
+            flushed: if checkpoints.is_clean { end } else { checkpoints.recovery_point.min(end) },
             // The leader of a partition may have begun an epoch without any records. In the
             // metadata log only epochs with records count, because votes are compared by them.
             epochs_end: end + i64::from(!self.is_metadata),
-            ignored_start: is_ignored.then_some(known.start),
+            ignored_start: is_ignored.then_some(checkpoints.start),
         }
     }
 }

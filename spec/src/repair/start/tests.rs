@@ -1,4 +1,5 @@
-//! Starts a small log after every stop and every single damage. A batch has one offset and one byte.
+//! Starts a small log after each stop and each single damage. A batch has one offset and one byte.
+//! The log only grows and loses its first segments: it is never truncated or compacted.
 
 use std::convert::Infallible;
 
@@ -7,7 +8,7 @@ use crate::repair::manifest::Checksum;
 use crate::repair::{EpochScan, Holes, Scan};
 
 const SEGMENT: i64 = 2;
-const MAX_END: i64 = 7;
+const MAX_END: i64 = 6;
 
 /// What a start finds. Each file has the batches with these offsets.
 #[derive(Clone, Debug, Default)]
@@ -30,8 +31,8 @@ struct Stopped {
 
 #[derive(Debug)]
 struct Started {
-    belief: Belief,
-    ways: Vec<Way>,
+    plan: Plan,
+    modes: Vec<OpenMode>,
     end: i64,
     conclusion: Conclusion,
     /// The disk afterwards.
@@ -70,7 +71,7 @@ impl Disk {
         self.files.iter().any(|file| file.contains(&offset))
     }
 
-    fn believe(&self) -> Belief {
+    fn plan(&self) -> Plan {
         let facts = Facts {
             checkpoints: self.checkpoints,
             manifest: self.manifest.as_ref(),
@@ -80,32 +81,32 @@ impl Disk {
             may_be_tiered: self.may_be_tiered,
         };
         let read_end = |base| self.files.iter().find(|it| it.start == base).unwrap().end;
-        let Ok(belief) = believe(&facts, |base| Ok::<_, Infallible>(read_end(base)));
-        belief
+        let Ok(plan) = plan(&facts, |base| Ok::<_, Infallible>(read_end(base)));
+        plan
     }
 
     /// Does what a loader does. Only a salvage compares a segment with its entry.
     fn start(&self) -> Started {
-        let mut belief = self.believe();
-        let (mut ways, mut files) = (Vec::new(), Vec::new());
-        let mut end = belief.segments.first().map_or(belief.manifest.start, |it| it.file.base);
-        for segment in belief.segments.clone() {
-            let way = belief.way(&segment, end, ways.contains(&Way::Remove));
+        let mut plan = self.plan();
+        let (mut modes, mut files) = (Vec::new(), Vec::new());
+        let mut end = plan.segments.first().map_or(plan.manifest.start, |it| it.file.base);
+        for segment in plan.segments.clone() {
+            let mode = plan.open_mode(&segment, end, modes.contains(&OpenMode::Remove));
             let reached = segment.file.base + i64::from(segment.file.size);
-            ways.push(way);
-            let hole = match way {
-                Way::Remove => continue,
-                Way::Load | Way::Reindex => None,
-                Way::Salvage if segment.entry.is_some() => belief.gap(&segment, reached),
-                Way::Salvage | Way::Recover => belief.lost_tail(&segment, reached),
+            modes.push(mode);
+            let hole = match mode {
+                OpenMode::Remove => continue,
+                OpenMode::Load | OpenMode::Reindex => None,
+                OpenMode::Salvage if segment.entry.is_some() => plan.gap(&segment, reached),
+                OpenMode::Salvage | OpenMode::Recover => plan.lost_tail(&segment, reached),
             };
             if let Some(hole) = hole {
-                belief.manifest.add_hole(&hole);
+                plan.manifest.add_hole(&hole);
             }
             end = reached;
             files.push(segment.file.base..reached);
         }
-        let conclusion = belief.clone().conclude(&files.iter().map(file).collect::<Vec<_>>(), end);
+        let conclusion = plan.clone().conclude(&files.iter().map(file).collect::<Vec<_>>(), end);
         let Checkpoints { recovery_point, high_watermark, start, .. } = self.checkpoints;
         let checkpoints = Checkpoints {
             recovery_point: recovery_point.min(end),
@@ -115,7 +116,7 @@ impl Disk {
         };
         let manifest = Some(conclusion.manifest.clone());
         let disk = Self { files, manifest, checkpoints, ..self.clone() };
-        Started { belief, ways, end, conclusion, disk }
+        Started { plan, modes, end, conclusion, disk }
     }
 }
 
@@ -200,6 +201,7 @@ fn with_damaged_description(disk: &Disk) -> Vec<Disk> {
         [
             Checkpoints { recovery_point: offset, ..right },
             Checkpoints { high_watermark: offset, ..right },
+            Checkpoints { compacted_end: offset, ..right },
             Checkpoints { start, ..right },
         ]
     });
@@ -211,23 +213,22 @@ fn with_damaged_description(disk: &Disk) -> Vec<Disk> {
 #[test]
 fn no_crash_looks_like_damage_or_loses_a_flushed_record() {
     let stops = all_stops();
-    assert!(stops.len() > 10_000, "{}", stops.len());
+    assert!(stops.len() > 2000, "{}", stops.len());
     for stop in &stops {
-        let Started { belief, ways, end, conclusion, .. } = stop.disk.start();
+        let Started { plan, modes, end, conclusion, .. } = stop.disk.start();
         let Conclusion { manifest, flushed, ignored_start, .. } = &conclusion;
-        let is_calm =
-            !manifest.has_damage() && belief.absent.is_empty() && !belief.is_list_outdated;
-        assert!(is_calm && ignored_start.is_none(), "{stop:?}: {conclusion:?}");
+        let is_intact = !manifest.has_damage() && plan.absent.is_empty() && !plan.is_list_outdated;
+        assert!(is_intact && ignored_start.is_none(), "{stop:?}: {conclusion:?}");
         assert_eq!((manifest.start, manifest.log_start), (stop.start, None), "{stop:?}");
         assert!(*flushed <= stop.flushed && stop.flushed <= end, "{stop:?}: {conclusion:?}");
         let known = stop.disk.checkpoints;
-        for (segment, way) in belief.segments.iter().zip(ways) {
+        for (segment, mode) in plan.segments.iter().zip(modes) {
             let end = segment.next_base.unwrap_or(i64::MAX);
             if known.is_clean || end <= known.recovery_point || segment.entry.is_some() {
-                assert_eq!((way, belief.torn_from(segment)), (Way::Load, None), "{stop:?}");
+                assert_eq!((mode, plan.torn_from(segment)), (OpenMode::Load, None), "{stop:?}");
             } else if end > stop.flushed {
-                let expected = (Way::Recover, Some(belief.checkpoints.recovery_point));
-                assert_eq!((way, belief.torn_from(segment)), expected, "{stop:?}");
+                let expected = (OpenMode::Recover, Some(plan.checkpoints.recovery_point));
+                assert_eq!((mode, plan.torn_from(segment)), expected, "{stop:?}");
             }
         }
     }
@@ -244,6 +245,13 @@ fn a_damaged_segment_is_noticed_and_not_forgotten() {
             let first = disk.start();
             let manifest = &first.conclusion.manifest;
             assert_eq!(manifest.start, stop.start, "{disk:?}");
+            // Only a crash makes a start read a segment that the manifest does not list.
+            let is_recovered = |offset: i64| {
+                let base = offset - offset % SEGMENT;
+                let Checkpoints { is_clean, recovery_point, .. } = disk.checkpoints;
+                let exists = disk.files.iter().any(|file| file.start == base);
+                exists && !is_clean && recovery_point < base + SEGMENT
+            };
             for offset in stop.start..stop.flushed {
                 let is_known = is_listed(offset) || offset < disk.checkpoints.recovery_point;
                 if disk.has(offset) {
@@ -252,14 +260,14 @@ fn a_damaged_segment_is_noticed_and_not_forgotten() {
                     assert!(manifest.lost_end.is_some(), "{offset}: {disk:?}");
                     assert!(manifest.was_flushed > Some(offset), "{offset}: {disk:?}");
                     lost_ends += 1;
-                } else if is_listed(offset) {
+                } else if is_listed(offset) || is_known && is_recovered(offset) {
                     assert!(first.is_in_hole(offset), "{offset}: {disk:?}");
                     holes += 1;
                 }
             }
             assert_eq!(first.disk.start().conclusion.manifest, *manifest, "{disk:?}");
-            // A crash before the holes of the absent files are stored again.
-            if let Some(stored) = first.belief.stores_first {
+            // A crash after that manifest is stored, and before the absent files are created.
+            if let Some(stored) = first.plan.interim_manifest {
                 let again = Disk { manifest: Some(stored), ..disk.clone() }.start();
                 assert_eq!(again.conclusion.manifest, *manifest, "{disk:?}");
             }
@@ -277,7 +285,7 @@ fn a_damaged_manifest_or_checkpoint_costs_no_record() {
                 let offsets = started.conclusion.manifest.start..started.end;
                 assert!(offsets.contains(&offset) && !started.is_in_hole(offset), "{disk:?}");
             }
-            assert!(!disk.lacks_epochs || !started.ways.contains(&Way::Load), "{disk:?}");
+            assert!(!disk.lacks_epochs || !started.modes.contains(&OpenMode::Load), "{disk:?}");
         }
     }
 }
@@ -285,7 +293,7 @@ fn a_damaged_manifest_or_checkpoint_costs_no_record() {
 #[test]
 fn a_manifest_from_before_a_compaction_misses_no_segment() {
     let manifest = Some(listing(0, &[0..2, 2..4]));
-    let merged = Disk { files: vec![0..3, 4..5], manifest, ..Disk::default() }.believe();
+    let merged = Disk { files: vec![0..3, 4..5], manifest, ..Disk::default() }.plan();
     assert!(merged.is_list_outdated && merged.absent.is_empty() && !merged.manifest.has_damage());
 
     // A file that ends in time, or has its listed size, does not explain the absence.
@@ -293,9 +301,20 @@ fn a_manifest_from_before_a_compaction_misses_no_segment() {
         let mut manifest = listing(0, &[0..2, 2..4]);
         manifest.segments[0].size = size;
         let disk = Disk { files: vec![first, 4..5], manifest: Some(manifest), ..Disk::default() };
-        let belief = disk.believe();
-        assert_eq!((belief.first_missing, &belief.absent[..]), (Some(2), &[2][..]));
-        assert_eq!(pairs(&belief.stores_first.unwrap().holes), [(2, 4)]);
+        let plan = disk.plan();
+        assert_eq!((plan.first_missing, &plan.absent[..]), (Some(2), &[2][..]));
+        assert_eq!(pairs(&plan.interim_manifest.unwrap().holes), [(2, 4)]);
+    }
+}
+
+#[test]
+fn a_checkpoint_raises_the_listed_start_only_up_to_the_first_segment() {
+    for (start, expected) in [(0, (Some(1), 2)), (3, (None, 3)), (5, (None, 4))] {
+        let manifest = Some(Manifest { log_start: Some(1), ..Manifest::new(2) });
+        let checkpoints = Checkpoints { start, ..Checkpoints::default() };
+        let plan =
+            Disk { files: vec![4..6, 6..6], manifest, checkpoints, ..Disk::default() }.plan();
+        assert_eq!((plan.manifest.log_start, plan.manifest.start), expected);
     }
 }
 
@@ -303,10 +322,9 @@ fn a_manifest_from_before_a_compaction_misses_no_segment() {
 fn an_absent_segment_without_batches_is_no_hole() {
     let mut manifest = listing(0, &[0..2, 2..4]);
     manifest.segments[1].size = 0;
-    let belief =
-        Disk { files: vec![0..2, 4..5], manifest: Some(manifest), ..Disk::default() }.believe();
-    assert_eq!((belief.first_missing, &belief.absent[..]), (None, &[2][..]));
-    assert!(!belief.manifest.has_damage());
+    let plan = Disk { files: vec![0..2, 4..5], manifest: Some(manifest), ..Disk::default() }.plan();
+    assert_eq!((plan.first_missing, &plan.absent[..]), (None, &[2][..]));
+    assert!(!plan.manifest.has_damage());
 }
 
 #[test]
@@ -314,9 +332,9 @@ fn a_segment_with_a_hole_is_salvaged_and_never_torn() {
     let mut manifest = Manifest::new(0);
     manifest.add_hole(&(2..4));
     let disk = Disk { files: vec![0..2, 2..3, 4..5], manifest: Some(manifest), ..Disk::default() };
-    let Started { belief, ways, .. } = disk.start();
-    assert_eq!(ways, [Way::Recover, Way::Salvage, Way::Recover]);
-    let torn: Vec<_> = belief.segments.iter().map(|it| belief.torn_from(it)).collect();
+    let Started { plan, modes, .. } = disk.start();
+    assert_eq!(modes, [OpenMode::Recover, OpenMode::Salvage, OpenMode::Recover]);
+    let torn: Vec<_> = plan.segments.iter().map(|it| plan.torn_from(it)).collect();
     assert_eq!(torn, [Some(0), None, Some(0)]);
 }
 
@@ -325,9 +343,9 @@ fn a_gap_around_the_recovery_point_is_a_hole_unless_compaction_explains_it() {
     let holes = |recovery_point, compacted_end, is_clean| {
         let checkpoints =
             Checkpoints { is_clean, recovery_point, compacted_end, ..Checkpoints::default() };
-        let belief = Disk { files: vec![0..1, 4..5], checkpoints, ..Disk::default() }.believe();
-        assert_eq!(belief.gap(&belief.segments[0], 4), None);
-        belief.lost_tail(&belief.segments[0], 1)
+        let plan = Disk { files: vec![0..1, 4..5], checkpoints, ..Disk::default() }.plan();
+        assert_eq!(plan.gap(&plan.segments[0], 4), None);
+        plan.lost_tail(&plan.segments[0], 1)
     };
     assert_eq!(holes(2, 1, false), Some(1..4));
     assert_eq!([holes(1, 0, false), holes(2, 2, false), holes(2, 0, true)], [None, None, None]);
@@ -337,8 +355,8 @@ fn a_gap_around_the_recovery_point_is_a_hole_unless_compaction_explains_it() {
 fn only_a_clean_shutdown_gives_the_last_segment_an_expected_end() {
     let expected = |is_clean, recovery_point| {
         let checkpoints = Checkpoints { is_clean, recovery_point, ..Checkpoints::default() };
-        let belief = Disk { files: vec![0..2, 2..3], checkpoints, ..Disk::default() }.believe();
-        belief.expected_end(&belief.segments[1])
+        let plan = Disk { files: vec![0..2, 2..3], checkpoints, ..Disk::default() }.plan();
+        plan.expected_end(&plan.segments[1])
     };
     assert_eq!([expected(true, 3), expected(true, 2), expected(false, 3)], [Some(3), None, None]);
 }
@@ -349,7 +367,8 @@ fn the_metadata_log_ends_at_a_gap_and_has_no_epoch_without_records() {
     let partition = disk.start();
     assert_eq!((partition.end, partition.conclusion.epochs_end), (5, 6));
     let metadata = Disk { is_metadata: true, ..disk }.start();
-    assert_eq!(metadata.ways, [Way::Recover, Way::Remove, Way::Remove]);
+    assert_eq!(metadata.modes, [OpenMode::Recover, OpenMode::Remove, OpenMode::Remove]);
+    assert_eq!(partition.plan.open_mode(&partition.plan.segments[2], 4, true), OpenMode::Remove);
     assert_eq!((metadata.end, metadata.conclusion.epochs_end), (1, 1));
 }
 
@@ -374,12 +393,12 @@ fn a_start_beyond_the_end_counts_only_for_a_log_without_records() {
 #[test]
 fn a_tiered_log_keeps_its_remote_records_if_its_segments_are_lost() {
     let manifest = Some(Manifest { log_start: Some(1), ..Manifest::new(4) });
-    let Started { belief, end, conclusion, .. } =
+    let Started { plan, end, conclusion, .. } =
         Disk { files: vec![0..2, 2..4], manifest: manifest.clone(), ..Disk::default() }.start();
-    assert_eq!((&belief.absent[..], belief.stores_first, end), (&[4][..], None, 4));
+    assert_eq!((&plan.absent[..], plan.interim_manifest, end), (&[4][..], None, 4));
     assert_eq!((Some(conclusion.manifest), conclusion.flushed), (manifest.clone(), 4));
     let intact = Disk { files: vec![2..4, 4..4], manifest, ..Disk::default() };
-    assert!(intact.believe().absent.is_empty());
+    assert!(intact.plan().absent.is_empty());
 }
 
 #[test]

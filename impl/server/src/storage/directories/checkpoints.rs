@@ -195,7 +195,7 @@ impl Checkpoints<'_> {
         self.replace(file, entries.collect())
     }
 
-    /// Sets an entry to `offset` if its stored value, or the lack of one, `is_wrong`.
+    /// Sets an entry to `offset` if `is_wrong` returns `true` for its stored value.
     pub(in crate::storage) fn correct(
         &mut self,
         file: &'static str,
@@ -206,8 +206,7 @@ impl Checkpoints<'_> {
         !is_wrong(find(&there, &name)) || self.set(file, [(name, offset)])
     }
 
-    /// Writes the entries of partitions that are about to move here from `source`. Only one thread
-    /// at a time locks two directories, so the order of the locks is free.
+    /// Writes the entries of partitions that are about to move here from `source`.
     pub(in crate::storage) fn take_over(
         &mut self,
         source: &Self,

@@ -33,7 +33,7 @@ pub(crate) struct LogDirectory {
     offline: AtomicBool,
     /// Whether the last node that used it shut down cleanly.
     pub(in crate::storage) was_clean: bool,
-    /// Whether a replica is not recovered after a crash, or may lack records for another reason.
+    /// Whether any of its replicas is not recovered after a crash, or may lack records otherwise.
     /// The shutdown then does not count as clean.
     is_in_doubt: AtomicBool,
     /// Whether `cordoned.log.dirs` contains it.

@@ -1,4 +1,4 @@
-//! The log directories and their own files. Nothing here knows a partition.
+//! The log directories and their own files. Partitions appear only by their names.
 
 mod brake;
 mod checkpoints;

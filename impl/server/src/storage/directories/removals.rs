@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 #[derive(Debug, Default)]
 pub(crate) struct Removals {
     deleted: Mutex<Vec<(Instant, PathBuf)>>,
-    /// Notified when one is added.
+    /// Notified when a directory is added.
     pub(in crate::storage) more: Arc<Notify>,
 }
 
@@ -23,7 +23,7 @@ impl Removals {
         self.more.notify_one();
     }
 
-    /// Removes those that are due. Returns the time of the next removal. Blocks.
+    /// Removes the directories that are due. Returns the time of the next removal. Blocks.
     pub(crate) fn remove_due(&self) -> Option<Instant> {
         let now = Instant::now();
         let due = {

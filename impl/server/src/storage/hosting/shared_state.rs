@@ -1,4 +1,4 @@
-//! What other layers of the server use of the state that the partitions share.
+//! Gives the higher layers of the server access to the state that the partitions share.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -1,5 +1,5 @@
-//! The entries of partitions in the checkpoints of their log directory. A partition may be deleted
-//! or moved until these are locked. All functions block, and return `false` on failure.
+//! The entries of partitions in the checkpoints of their log directory. All functions block, and
+//! `false` means failure. A partition may move before the files are locked, so some compare again.
 
 use std::sync::Arc;
 

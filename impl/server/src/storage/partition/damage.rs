@@ -55,9 +55,13 @@ impl Partition {
         self.contain(&mut self.lock(), Containment::notice_needs_copy);
     }
 
-    /// Withholds the replica after a lost end was stored in its log.
-    pub(super) fn notice_lost_end(&self) {
-        self.contain(&mut self.lock(), Containment::notice_lost_end);
+    /// Withholds the replica, and notes a new loss for the next decision. If two decisions saw the
+    /// same loss as new, the replica would resign twice.
+    pub(super) fn announce_lost_end(&self, state: &mut State) {
+        let mut contained = self.cluster.damages.get(self.key()).unwrap_or_default();
+        contained.containment.notice_lost_end();
+        self.cluster.damages.insert(self.key(), contained);
+        self.withhold(state, true);
     }
 
     pub(in crate::storage) fn decide_containment(&self) {

@@ -1,10 +1,11 @@
 //! The only way to change the log of a partition.
 //!
-//! No other file can get a `&mut Log` from a partition. Each change here is traced before the lock
-//! is released, so readers need not trace. There are three ways:
+//! Only this file can get a `&mut Log` from a partition that is open. Each change here is traced
+//! before the lock is released, so readers need not trace.
 //!
-//! * [`State::change_log`] also converts the error, wakes readers and notices damage.
-//! * [`State::step_with_log`] does the same around all effects of a step of the replica.
+//! * [`State::change_log`] also converts the error, notices damage, and wakes readers if an offset
+//!   or the damage has changed.
+//! * [`State::step_with_log`] executes the effects of a step. After a cut it does the same.
 //! * [`State::grow_log`] is the short way of appends and flushes, which cause no damage.
 
 use std::ops::{Deref, Range};
@@ -56,7 +57,8 @@ impl GuardedLog {
         self.0
     }
 
-    // These open files, fill caches, or prepare work that runs without the lock.
+    // These change only what follows from the records, such as caches and the state of their
+    // verification, or prepare work that runs without the lock. The caller traces new settings.
     forward! {
         read(offset: i64, max: usize, min_one: bool, end: i64) -> Result<Option<ReadSlice>, LogError>;
         fetch(offset: i64, max: usize, min_one: bool, end: i64) -> Result<Fetched, LogError>;
@@ -112,7 +114,7 @@ impl Partition {
 }
 
 impl State {
-    /// Changes the log, which is built if necessary. An error has been logged.
+    /// Changes the log, which is built if necessary.
     pub(super) fn change_log<T>(
         &mut self,
         partition: &Partition,
@@ -132,7 +134,7 @@ impl State {
         result
     }
 
-    /// Stores or removes the lost end. The caller passes that to the containment.
+    /// Stores or removes the lost end. Does not decide about it, which the caller has to do.
     pub(super) fn store_lost_end(
         &mut self,
         partition: &Partition,
@@ -154,13 +156,14 @@ impl State {
         let result = change(log, self.traced.as_deref_mut());
         let has_moved = readable(log) != before;
         self.trace_log();
-        if has_moved {
+        let result = result.map_err(|error| partition.failed(error));
+        if has_moved || partition.directory.is_offline() {
             partition.wake();
         }
-        result.map_err(|error| partition.failed(error))
+        result
     }
 
-    /// Runs a step, and passes each of its effects to `execute`. The trace shows only their result.
+    /// Runs a step, and passes each of its effects to `execute`. The log is traced after all.
     pub(super) fn step_with_log(
         &mut self,
         partition: &Partition,
@@ -189,7 +192,9 @@ impl State {
             }
             if let Err(error) = done {
                 self.decide(&partition.cluster, Event::NotAppended);
-                return Err(partition.failed(error));
+                let error = partition.failed(error);
+                partition.notice_changes(self);
+                return Err(error);
             }
         }
         self.trace_log();

@@ -198,11 +198,7 @@ impl Partition {
         let copy = self.copy_cut(0, now)?;
         self.lock().check_may_copy(epoch)?;
         lower()?;
-        let restarted = self.restart_to_copy(epoch, start, copy, now);
-        if self.with_log(|log, _| log.condition().lost_end.is_some()) == Some(true) {
-            self.notice_lost_end();
-        }
-        restarted?;
+        self.restart_to_copy(epoch, start, copy, now)?;
         self.remove_deleted();
         // Housekeeping may have written the checkpoints in between.
         lower()
@@ -228,7 +224,7 @@ impl Partition {
         })?;
         // A request of the leader to add this replica to the ISR may still be under way.
         state.store_lost_end(self, Some(LostEnd { committed }.and(earlier)))?;
-        state.step(self, Event::Withhold(true));
+        self.announce_lost_end(state);
         state.step_with_log(self, Event::CopyAgain(Offset(start)), |log, effect| {
             let Effect::Restart(Offset(start)) = *effect else { return Ok(()) };
             tracing::warn!(

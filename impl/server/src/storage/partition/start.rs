@@ -21,7 +21,7 @@ impl Partition {
     pub(crate) fn clean(&self, now: i64, forget_producers_before: i64) {
         // An earlier attempt may have failed.
         self.drop_remote_part(now);
-        // An error occurs again below.
+        // `raise_past_expired` repeats this, and handles its error.
         let expires = self.change_built_log(|log, high_watermark| {
             Ok(log.prepare_to_expire(high_watermark, now).is_ok_and(|count| count > 0))
         });
@@ -113,6 +113,7 @@ impl Partition {
             // The next leader sends its own log start offset.
             return Ok(());
         }
+        // An offline directory must not get the manifest below.
         self.lazy_log(&mut state.log)?;
         let raised = state.change_log(self, |log| log.raise_start(offset, now));
         drop(guard);

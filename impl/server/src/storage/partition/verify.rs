@@ -134,7 +134,7 @@ impl Partition {
         let result = verification.run(pace).map_err(|error| self.failed(error))?;
         let result = result.ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)?;
         let findings = self.lock().change_log(self, |log| log.verified(result, now_ms()))?;
-        // Readers may wait for it.
+        // Readers may wait for the verification.
         self.wake();
         for path in &findings.rebuilt {
             tracing::warn!("{} did not match the records, and was rebuilt", path.display());

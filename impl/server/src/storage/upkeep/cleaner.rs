@@ -117,7 +117,7 @@ impl Cleaner {
         *lock(&self.figures)
     }
 
-    /// Starts the threads, which end with the partitions.
+    /// Starts the threads, which end at `stop`, or when `partitions` is dropped.
     pub(crate) fn start(self: &Arc<Self>, partitions: Weak<dyn Partitions>) {
         lock(&self.threads).partitions = self.config.load().enable.then_some(partitions);
         self.add_threads();

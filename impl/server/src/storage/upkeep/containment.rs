@@ -17,7 +17,7 @@ pub(in crate::storage) fn decide_all(partitions: &dyn Partitions, cluster: &Clus
     keys.filter_map(|key| partitions.get(key)).for_each(|partition| partition.decide_containment());
 }
 
-/// Runs until the verifier is closed.
+/// Runs until the shutdown, which closes the verifier first.
 pub(in crate::storage) async fn keep_containing(
     partitions: Weak<dyn Partitions>,
     cluster: Arc<Cluster>,

@@ -12,11 +12,11 @@ use crate::storage::shared::Key;
 
 /// The partitions of a node. The work ends when they are dropped.
 pub(crate) trait Partitions: Send + Sync {
-    /// Returns those that are in use.
+    /// Returns the partitions, except unused ones, which have no log.
     fn all(&self) -> Vec<Arc<Partition>>;
 
     fn get(&self, key: Key) -> Option<Arc<Partition>>;
 
-    /// Returns those that move to another log directory. Blocks.
+    /// Returns the partitions that move to another log directory. Blocks.
     fn moving(&self) -> Vec<Arc<Partition>>;
 }

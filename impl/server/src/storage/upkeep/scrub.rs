@@ -99,7 +99,7 @@ impl Scrub {
         }
     }
 
-    /// Starts the thread, which ends with the partitions.
+    /// Starts the thread, which ends at `stop`, or when `partitions` is dropped.
     pub(in crate::storage) fn start(self: &Arc<Self>, partitions: Weak<dyn Partitions>) {
         let Some(interval) = self.interval else { return };
         let builder = std::thread::Builder::new().name("scrub".to_owned());

@@ -190,6 +190,33 @@ fn a_log_is_set_aside_and_its_loss_is_stored_before_it_is_copied_again() {
 }
 
 #[test]
+fn a_repair_follows_the_steps_of_its_round() {
+    let round = |event: Value, effect: Value| {
+        let step = json!({"unfenced": [1, 2], "canResign": true, "event": event, "effect": effect});
+        repair(&json!({"round": step}))
+    };
+    let after = |lines: &[&Value]| {
+        let damaged = [step(&json!({"known": known(2)}), &[]), holes(&[(2, 4)])];
+        broken(&damaged.iter().chain(lines.iter().copied()).cloned().collect::<Vec<_>>())
+    };
+    let hole = json!({"start": 2, "end": 4});
+    let begins = round(json!("begin"), json!({"fill": 2}));
+    let patched = |donor: i32| repair(&json!({"patched": {"offsets": hole, "donor": donor}}));
+    assert_eq!(after(&[&begins, &patched(2)]), None);
+    assert_eq!(after(&[&begins, &patched(3)]), Some("RoundStep"));
+    assert_eq!(after(&[&round(json!("begin"), json!("noDonor"))]), Some("RoundStep"));
+
+    let reads = round(json!({"filled": {"unmixable": [hole]}}), json!({"verify": 2}));
+    let is_intact = json!({"sourceIsIntact": {"start": 0}});
+    let decides = round(is_intact, json!({"copyAgain": {"leaderEpoch": 1, "start": 0}}));
+    let set_aside = repair(&json!({"setAside": {"start": 0, "end": 8}}));
+    let lost = repair(&json!({"damaged": {"holes": [hole], "lostEnd": {"committed": 6}}}));
+    let copies = step(&json!({"copyAgain": 0}), &[json!({"restart": 0})]);
+    assert_eq!(after(&[&begins, &reads, &decides, &set_aside, &lost, &copies]), None);
+    assert_eq!(after(&[&begins, &reads, &set_aside, &lost, &copies]), Some("RoundStep"));
+}
+
+#[test]
 fn a_read_stops_before_a_hole() {
     let mut holes = Holes::NONE;
     holes.insert(Offset(4)..Offset(6));

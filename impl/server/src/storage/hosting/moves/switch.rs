@@ -68,6 +68,7 @@ impl ReplicaManager {
     /// Returns the result of each move. One that remains [`Step::Ready`] is retried later.
     fn switch_group(&self, group: &mut [Move]) -> Vec<Step> {
         let (source, target) = ((*group[0].partition.directory).clone(), group[0].target.clone());
+        // Only one thread at a time locks two directories, so the order is free.
         let (mut of_source, mut of_target) = (source.checkpoints(), target.checkpoints());
         let plans: Vec<_> = group.iter().map(|one| one.partition.plan_switch()).collect();
         let entries: Vec<_> = group
