@@ -262,7 +262,7 @@ impl Plan {
         (!segment.is_flushed && !segment.has_hole).then_some(self.checkpoints.recovery_point)
     }
 
-    /// Returns the log end offset of a clean shutdown, if it is checkpoints. Without its checkpoint, the
+    /// Returns the log end offset of a clean shutdown, if it is known. Without its checkpoint, the
     /// recovery point is from the manifest, and only reaches the base of the `last` segment.
     pub fn expected_end(&self, last: &Segment) -> Option<i64> {
         let Checkpoints { is_clean, recovery_point, .. } = self.checkpoints;

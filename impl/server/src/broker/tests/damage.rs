@@ -121,6 +121,26 @@ async fn a_replica_that_has_lost_its_end_does_not_lead_until_it_has_copied_it() 
 }
 
 #[tokio::test]
+async fn a_replica_resigns_once_to_copy_its_log_again() {
+    let mut node = leader().await;
+    assert_eq!(reported(&node).await, DIRECTORY);
+    flip(&node, "r");
+    let replica = partition(&node);
+    replica.with_log(|log, _| log.suspect(1));
+    replica.verify_for(1).unwrap();
+    replica.notice_needs_copy();
+    assert_eq!(reported(&node).await, DirectoryId::LOST);
+
+    show(&mut node, DirectoryId::LOST, elect_other);
+    replica.copy_again(Epoch(LEADER_EPOCH + 1), 0).unwrap();
+    assert_eq!(reported(&node).await, DIRECTORY);
+    assert!(replica.is_withheld());
+    copy_from_leader(&node, 3, LEADER_EPOCH);
+    show(&mut node, DIRECTORY, |_| {});
+    assert!(!replica.is_contained());
+}
+
+#[tokio::test]
 async fn the_only_replica_does_not_reuse_the_offsets_that_it_has_lost() {
     let node = Node::new();
     node.produce("t", batch(3)).await;
