@@ -137,7 +137,8 @@ async fn a_replica_resigns_once_to_copy_its_log_again() {
     assert!(replica.is_withheld());
     copy_from_leader(&node, 3, LEADER_EPOCH);
     show(&mut node, DIRECTORY, |_| {});
-    assert!(!replica.is_contained());
+    assert!(!replica.is_withheld(), "it resigns again");
+    assert!(node.replicas.damaged().is_empty());
 }
 
 #[tokio::test]
