@@ -1,5 +1,8 @@
 //! Tests of the decisions that the model does not reach.
 
+mod removal;
+mod replicas;
+
 use std::convert::Infallible;
 
 use super::*;
@@ -84,6 +87,7 @@ fn the_first_epoch_of_a_copy_begins_at_its_start() {
     let start = |base, from, to| epoch_start(Offset(base), Offset(from)..Offset(to)).0;
     assert_eq!(start(7, 5, 5), 5);
     assert_eq!(start(7, 5, 6), 7);
+    assert_eq!(start(7, 0, 0), 7, "no compaction removes the batch at offset 0");
     assert_eq!(start(3, 5, 5), 3, "the log start offset is inside of the batch");
 }
 

@@ -1,5 +1,8 @@
 //! Tests of the decisions that the model does not reach.
 
+mod reads;
+mod roles;
+
 use std::ops::Range;
 
 use super::round::{Effect, Event, Round};
@@ -72,6 +75,11 @@ fn a_truncation_does_not_end_in_a_hole() {
 }
 
 #[test]
+fn a_log_with_a_hole_is_not_compacted() {
+    assert!(Holes::NONE.allows_compaction() && !holes(&[(2, 4)]).allows_compaction());
+}
+
+#[test]
 fn a_gap_is_a_hole_only_in_a_dense_segment() {
     assert!(scan(true, false, &[(0, 3), (3, 8)]).is_empty());
     assert!(scan(false, false, &[(1, 2), (4, 6)]).is_empty());
@@ -97,6 +105,18 @@ fn among_gaps_neither_of_two_overlapping_batches_is_trusted() {
 }
 
 #[test]
+fn a_batch_without_offsets_or_beyond_its_segment_is_damage() {
+    assert_eq!(scan(false, false, &[(0, 2), (3, 3), (4, 8)]), [(2, 4)]);
+    assert_eq!(scan(false, false, &[(0, 2), (6, 9)]), [(2, 8)]);
+}
+
+#[test]
+fn a_batch_that_adjoins_another_one_or_the_start_survives_an_overlap() {
+    assert_eq!(scan(false, false, &[(1, 2), (2, 4), (3, 5), (6, 8)]), [(4, 6)]);
+    assert_eq!(scan(false, false, &[(0, 3), (2, 4), (5, 8)]), [(3, 5)]);
+}
+
+#[test]
 fn another_digest_without_a_visible_cause_condemns_the_segment() {
     assert_eq!(scan(true, true, &[(0, 3), (3, 8)]), [(0, 8)]);
 }
@@ -118,6 +138,13 @@ fn doubtful_records_are_refused_until_their_leader_has_suspected_them() {
         is_suspected |= repeats.sent(Offset(5));
     }
     assert!(is_suspected && !doubts.refuses(Offset(9)));
+}
+
+#[test]
+fn a_follower_refuses_twice_as_often_as_its_leader_needs_for_a_suspicion() {
+    let (mut doubts, mut repeats) = (Doubts::default(), Repeats::default());
+    let suspicion = (1..100).find(|_| repeats.sent(Offset(5))).unwrap();
+    assert_eq!((1..100).take_while(|_| doubts.refuses(Offset(5))).count(), 2 * suspicion);
 }
 
 #[test]
@@ -149,7 +176,10 @@ fn a_batch_fits_with_the_stored_epoch_or_the_same_content() {
     let batch = Offered { offsets: range(2, 4), leader_epoch: Epoch(1), has_same_content: false };
     assert!(batch.fits(&range(3, 4), Some(Epoch(1))));
     assert!(!batch.fits(&range(2, 3), Some(Epoch(1))));
+    assert!(!batch.fits(&range(4, 6), Some(Epoch(1))));
     assert!(!batch.fits(&range(2, 4), Some(Epoch(0))));
+    assert!(!batch.fits(&range(2, 4), None));
+    assert!(Offered { leader_epoch: Epoch(-1), ..batch.clone() }.fits(&range(2, 4), None));
     assert!(Offered { has_same_content: true, ..batch }.fits(&range(2, 4), Some(Epoch(0))));
 }
 

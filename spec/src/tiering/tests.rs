@@ -1,6 +1,9 @@
 //! Cases that the model lacks: times, holes, transactions, empty segments, gaps, and the records of
 //! Kafka.
 
+mod remote;
+mod replica;
+
 use std::ops::Range;
 
 use super::*;
