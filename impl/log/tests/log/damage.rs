@@ -419,6 +419,19 @@ fn wrong_indexes_and_epochs_are_rebuilt() {
 }
 
 #[test]
+fn lost_or_wrong_epochs_are_rebuilt_from_a_shortened_segment() {
+    for stored in ["", "0\n2\n1 100\n4 117\n"] {
+        let replica = closed();
+        let path = file(&replica, SECOND, "log");
+        fs::write(&path, &fs::read(&path).unwrap()[..9 * batch_size()]).unwrap();
+        fs::write(replica.file("leader-epoch-checkpoint"), stored).unwrap();
+        let (log, _) = replica.open(CLEAN);
+        assert_eq!(holes(&log), [(119, 120)], "{stored:?}");
+        assert_eq!(log.epoch_boundaries(), [(1, START), (4, NEXT_EPOCH)], "{stored:?}");
+    }
+}
+
+#[test]
 fn a_wrong_epoch_in_unflushed_batches_is_a_hole() {
     // The second batch is the last one of its segment.
     for offset in [132, 129] {

@@ -154,6 +154,17 @@ fn a_listed_segment_with_gaps_needs_its_verification() {
 }
 
 #[test]
+fn the_offsets_of_an_empty_segment_have_no_excerpt() {
+    let (replica, _) = closed();
+    replica.remove_manifest();
+    for extension in ["log", "index", "timeindex"] {
+        fs::write(replica.file(&format!("{FIRST}.{extension}")), b"").unwrap();
+    }
+    let log = reopen(&replica, 28);
+    assert_eq!([0, 27].map(|offset| log.verifies_excerpts_at(offset)), [false, true]);
+}
+
+#[test]
 fn the_last_segment_needs_its_stored_end() {
     let (replica, _) = closed();
     let log = replica.open_clean();

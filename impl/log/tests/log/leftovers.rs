@@ -1,10 +1,12 @@
 //! Tests that a compaction that was interrupted at any point is completed or reverted when the log
 //! is opened, even after another power loss.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::common::{TOPIC, batch, content, small};
+use crate::common::{FIRST, Replica, TOPIC, batch, content, fill, holes, listing, small};
+use crate::transactions;
 use kraftig_log::disk::simulated::Disk;
 use kraftig_log::{Known, Log, LogError, MANIFEST, disk};
 
@@ -251,9 +253,45 @@ fn an_empty_new_segment_does_not_inherit_the_aborted_transactions_of_an_old_one(
 }
 
 #[test]
+fn a_new_segment_is_completed_if_no_other_segment_has_a_file() {
+    let replica = Replica::new(small());
+    drop(replica.create());
+    for (name, _) in listing(&replica.path()).iter().filter(|(name, _)| name.starts_with(FIRST)) {
+        fs::remove_file(replica.file(name)).unwrap();
+    }
+    let compacted = batch(0, 2, 0, 5);
+    fs::write(replica.file(&format!("{FIRST}.log.swap")), &compacted).unwrap();
+    assert_eq!(content(&mut replica.open(Known::default()).0), compacted);
+}
+
+#[test]
+fn an_index_without_a_segment_stays_only_if_the_manifest_lists_that_segment() {
+    let replica = Replica::new(small());
+    let mut log = replica.create();
+    transactions::write(&mut log, 1, 1);
+    transactions::end(&mut log, 1, false);
+    fill(&mut log, 5);
+    log.close(0).unwrap();
+    let [listed, unlisted] = [0, 999].map(|base| replica.file(&format!("{base:020}.txnindex")));
+    let aborted = fs::read(&listed).unwrap();
+    fs::write(&unlisted, &aborted).unwrap();
+    fs::remove_file(replica.file(&format!("{FIRST}.log"))).unwrap();
+    assert_eq!(holes(&replica.open(CLEAN).0).len(), 1);
+    assert_eq!((fs::read(&listed).ok(), unlisted.exists()), (Some(aborted), false));
+}
+
+#[test]
 fn unknown_files_are_not_deleted() {
     let partition = Partition::new(Path::new("/simulated/strange-files"));
-    let strange = ["a.swap", "b.deleted", "0.log", "00000000000000000000.log.bak", "c.cleaned"];
+    let strange = [
+        "a.swap",
+        "b.deleted",
+        "c.cleaned",
+        "0.log",
+        "8.index",
+        "+0000000000000000008.index",
+        "00000000000000000000.log.bak",
+    ];
     for name in strange {
         disk::create(&partition.directory.join(name)).unwrap();
     }

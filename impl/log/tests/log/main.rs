@@ -16,5 +16,6 @@ mod recovery;
 mod searches;
 mod snapshot_power_loss;
 mod tiers;
+mod torn_writes;
 mod transactions;
 mod warnings;

@@ -304,7 +304,7 @@ fn a_segment_that_ends_before_the_recovery_point_has_a_hole_unless_it_is_compact
 }
 
 #[test]
-fn a_gap_is_also_reported_after_a_damaged_segment() {
+fn a_gap_is_also_reported_after_a_damaged_segment_unless_that_is_flushed() {
     for (next, gaps) in [(6, &[4][..]), (4, &[])] {
         let replica = Replica::new(small());
         drop(replica.create());
@@ -321,6 +321,9 @@ fn a_gap_is_also_reported_after_a_damaged_segment() {
         // A segment with a known hole is not recovered as the others are.
         let (log, _) = replica.open(known);
         assert_eq!((holes(&log), log.gaps_at_open()), (vec![(0, 2)], gaps));
+        drop(log);
+        let (log, _) = replica.open(Known { clean: true, recovery_point: next + 1, ..known });
+        assert_eq!((holes(&log), log.gaps_at_open()), (vec![(0, 2)], &[][..]));
     }
 }
 

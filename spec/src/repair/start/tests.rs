@@ -438,3 +438,25 @@ fn segments_are_missing_at_the_start_and_at_both_ends_of_an_entry() {
     assert!(manifest.missing(&[0]).is_empty(), "that is a lost end");
     assert_eq!(manifest.missing(&[40]), [3..10, 10..20, 20..40]);
 }
+
+#[test]
+fn a_manifest_has_one_entry_for_each_listed_segment_in_their_order() {
+    let mut manifest = Manifest::new(0);
+    for offsets in [4..6, 0..1, 2..4, 0..2] {
+        manifest.list(entry(&offsets));
+    }
+    assert_eq!(manifest, listing(0, &[0..2, 2..4, 4..6]));
+    manifest.unlist(&(2..4));
+    assert_eq!(manifest, listing(0, &[0..2, 4..6]));
+}
+
+#[test]
+fn a_hole_a_lost_end_and_incomplete_producers_are_each_damage() {
+    let mut with_hole = Manifest::new(0);
+    with_hole.add_hole(&(2..4));
+    let lost_end = Some(LostEnd { committed: Offset(4) });
+    let with_lost_end = Manifest { lost_end, ..Manifest::new(0) };
+    let without_producers = Manifest { lacks_producers: Some(0), ..Manifest::new(0) };
+    let all = [Manifest::new(0), with_hole, with_lost_end, without_producers];
+    assert_eq!(all.map(|it| it.has_damage()), [false, true, true, true]);
+}

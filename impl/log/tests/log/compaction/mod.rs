@@ -1,7 +1,9 @@
 //! Tests compaction: which records are retained, the use of the log in the meantime, and power
 //! losses.
 
+mod groups;
 mod power_loss;
+mod producers;
 mod purges;
 mod verification;
 
