@@ -13,6 +13,7 @@ from tests.harness import damage
 from tests.harness.assertions import eq, has
 from tests.harness.damage import FREQUENT_SCRUBS, flip
 from tests.harness.metrics import scrape
+from tests.harness.node_client import fetch_fields
 from tests.harness.ports import free_ports
 from tests.harness.programs import KRAFTIG, run
 from tests.harness.records import batch, parse_batches
@@ -181,6 +182,29 @@ def test_the_only_replica_keeps_its_offsets_after_it_lost_its_end(node):
         eq(until("the topic accepts a record", lambda: max(0, client.produce(TOPIC, batch(b"value"))["BaseOffset"])), 4, "the offset of the next record")
     follow(problem)
     reports(node.bootstrap, [])
+
+
+def test_the_checkpoints_of_a_removed_directory_do_not_apply_to_its_successor(node):
+    def write(count):
+        with node.connect() as client:
+            for _ in range(count):
+                until("the topic accepts a record", lambda: client.produce(TOPIC, batch(b"value"))["ErrorCode"] == 0)
+
+    run(KRAFTIG, "topics", "-b", node.bootstrap, "--create", "--topic", TOPIC)
+    write(6)
+    with node.connect() as client:
+        client.send("DeleteRecords", 2, Topics=[{"Name": TOPIC, "Partitions": [{"PartitionIndex": 0, "Offset": 2}]}], TimeoutMs=30_000)
+    node.stop()
+    has((node.dirs[0] / "log-start-offset-checkpoint").read_text(), f"{TOPIC} 0 2")
+    shutil.rmtree(node.dirs[0] / f"{TOPIC}-0")
+    node.start()
+    write(3)
+    node.kill()
+    node.start()
+    write(1)
+    with node.connect() as client:
+        records = client.send("Fetch", 11, **fetch_fields(TOPIC))["Responses"][0]["Partitions"][0]["Records"]
+    eq([one.base_offset for one in parse_batches(records or b"")], [0, 1, 2, 3], "the offsets of the new log")
 
 
 def test_storage_verify_tells_a_removed_directory_from_a_deleted_topic(node):

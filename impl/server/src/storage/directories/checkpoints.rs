@@ -70,7 +70,7 @@ impl Directories {
     ) {
         let files = &mut *lock(&directory.checkpoints);
         files.gone.extend(stale.filter(|partition| !files.kept.contains(partition)));
-        self.has_stale_entries.store(true, Ordering::Release);
+        self.has_stale_entries.fetch_or(!files.gone.is_empty(), Ordering::AcqRel);
     }
 
     /// Removes the entries of deleted partitions. Entries have no topic ids, so a new partition

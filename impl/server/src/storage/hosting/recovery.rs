@@ -26,7 +26,9 @@ use crate::config::Config;
 use crate::storage::directories::stored_offsets::{
     CHECKPOINTS, Ends, correct, or_offline, read_offsets, warn_of_short_logs,
 };
-use crate::storage::directories::{LogDirectory, concerns_only_files, is_out_of_descriptors};
+use crate::storage::directories::{
+    LogDirectory, Names, concerns_only_files, is_out_of_descriptors,
+};
 use crate::storage::now_ms;
 use crate::storage::shared::TopicConfig;
 
@@ -68,8 +70,10 @@ impl ReplicaManager {
         let mut all = Vec::new();
         for (directory, contents) in self.directories.iter().zip(contents) {
             let common = Known { clean: directory.was_clean, may_be_tiered, ..Known::default() };
-            let (replicas, is_complete) =
+            let (replicas, is_complete, removed) =
                 open(directory, &contents, common, &config, threads, &opening);
+            // The first image drops their entries, which would otherwise apply to a new log.
+            self.directories.add_stale_entries(directory, removed.into_iter());
             if is_complete {
                 directory.set_in_doubt(false);
             }
@@ -268,8 +272,8 @@ pub(crate) fn holds_replica(path: &Path) -> Result<bool, DiskError> {
     Ok(disk::list(path)?.iter().any(is_of_kafka))
 }
 
-/// Opens the replicas of a log directory. Returns them, and whether all of them are open. `common`
-/// lacks only the offsets from the checkpoints.
+/// Opens the replicas of a log directory. Returns them, whether all of them are open, and those
+/// that only the checkpoints have. `common` lacks only the offsets from the checkpoints.
 fn open(
     directory: &Arc<LogDirectory>,
     contents: &Contents,
@@ -277,7 +281,7 @@ fn open(
     config: &Arc<LogConfig>,
     threads: usize,
     opening: &Opening<'_>,
-) -> (Replicas, bool) {
+) -> (Replicas, bool, Names) {
     let offsets = |name| {
         let read = opening.retry_until_done(directory, || read_offsets(directory, name));
         read.map(|read| or_offline(directory, read)).unwrap_or_default()
@@ -361,7 +365,14 @@ fn open(
         let gap = gaps.iter().copied().find(|gap| compacted.get(&key).is_none_or(|end| gap >= end));
         found.insert(replica.index, Found { path: replica.path.clone(), log, high_watermark, gap });
     }
-    (found, is_complete)
+    let is_here = |key: &(String, i32)| {
+        found.get(&key.0).is_some_and(|it| it.contains_key(&key.1))
+            || contents.futures.contains_key(key)
+    };
+    let entries = [&recovery_points, &starts, &high_watermarks, &cleaned].into_iter().flatten();
+    let removed = entries.filter(|(key, offset)| **offset > 0 && !is_here(key));
+    let removed = removed.map(|((topic, index), _)| (topic.as_str().into(), *index)).collect();
+    (found, is_complete, removed)
 }
 
 /// Returns where a truncation at `gap` would end the log: before a hole that reaches up to there.
