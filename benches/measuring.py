@@ -2,6 +2,7 @@
 
 import os
 import re
+import resource
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -38,10 +39,22 @@ def compiling_s(*pids: int) -> float:
     return total_ns / 1e9
 
 
+def working_s(*pids: int) -> float:
+    """Returns the CPU time of processes without that of a JVM's compiler threads, which become idle in a server that runs for long."""
+    return cpu_s(*pids) - compiling_s(*pids)
+
+
 def allocated_mib(*pids: int) -> float:
     """Returns the memory that processes allocated themselves. Resident memory also contains pages of the program's file, and the kernel maps more or
     fewer of them from run to run."""
     return sum(int(re.search(r"RssAnon:\s+(\d+)", Path(f"/proc/{pid}/status").read_text())[1]) for pid in pids) / 1024
+
+
+def raise_file_limit() -> int:
+    """Allows this process and its children as many open files as possible. Returns their number."""
+    _, max_files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))
+    return max_files
 
 
 def seconds_of(action: Callable[[], object]) -> float:

@@ -7,13 +7,12 @@ their controller. All start again, the last known leader after the others: each 
 to the timestamp in the metadata log. The mark applies to the first Metadata response in which all partitions have a leader.
 """
 
-import resource
 import struct
 import time
 from collections.abc import Callable, Iterator
 from itertools import takewhile
 
-from benches.measuring import Result
+from benches.measuring import Result, raise_file_limit
 from benches.partitions import PARTITIONS_PER_TOPIC, SLOW_S
 from benches.report import Mark, attempt, check_built, command_line, finish, print_table, save, show
 from tests.harness.assertions import eq
@@ -129,8 +128,7 @@ def main() -> None:
     if args.partitions <= 0 or args.partitions % PARTITIONS_PER_TOPIC:
         parser.error(f"--partitions takes a multiple of {PARTITIONS_PER_TOPIC}")
     check_built(KRAFTIG)
-    _, max_files = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))
+    raise_file_limit()
     failures, marks = [], []
     with attempt(f"{args.partitions:,} partitions", failures):
         result = measure(args.partitions)

@@ -13,14 +13,13 @@ hard limit of open files applies. KAFKA_HEAP_OPTS sets its memory (-Xmx4G).
 """
 
 import os
-import resource
 import sys
 import time
 from collections.abc import Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from benches.measuring import Result, allocated_mib, cpu_s, new_node, start_s
+from benches.measuring import Result, allocated_mib, cpu_s, new_node, raise_file_limit, start_s
 from benches.report import KINDS, attempt, check_built, command_line, finish, print_table, save
 from tests.harness.assertions import eq, one_line
 from tests.harness.cluster import Cluster
@@ -164,8 +163,7 @@ def main() -> None:
     if any(size <= 0 or size % PARTITIONS_PER_TOPIC for size in sizes):
         parser.error(f"--sizes takes multiples of {PARTITIONS_PER_TOPIC}")
     check_built(KRAFTIG)
-    _, max_files = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))
+    max_files = raise_file_limit()
     os.environ.setdefault("KAFKA_HEAP_OPTS", "-Xmx4G")
     results, failures = [], []
     with TemporaryDirectory(prefix="kraftig-partitions-", dir=args.dir) as directory:

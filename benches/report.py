@@ -58,9 +58,11 @@ def finish(failures: list[str], marks: Sequence[bool] = ()) -> None:
     sys.exit(f"failed: {'; '.join(failures)}" if failures else int(not all(marks)))
 
 
-def print_table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
-    """The first two columns have text, the others figures."""
-    for cells in (head, ["---"] * 2 + ["---:"] * (len(head) - 2), *rows):
+def print_table(head: Sequence[str], rows: Iterable[Sequence[str]], title: str = "", text_columns: int = 2) -> None:
+    """The first columns have text, the others figures."""
+    if title:
+        print(f"### {title}\n")
+    for cells in (head, ["---"] * text_columns + ["---:"] * (len(head) - text_columns), *rows):
         print(f"| {' | '.join(cells)} |")
     print(flush=True)
 

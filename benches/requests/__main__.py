@@ -14,6 +14,11 @@ Each round has a new topic. Every response must be successful, and the end offse
 including their background work. "16 x 5" means 16 connections with 5 requests in flight on each. Produce requests have acks=1 with one node, and acks=all
 with three replicas or idempotence. The load generator (benches/load, compiled with rustc) shares the cores with the servers, so its CPU time is shown too.
 
+Idle partitions have one record each, and leaders on all nodes. Their rounds last a second, and also alternate with those of three more nodes of kraftig
+without idle partitions. Kafka gets at most 2,000. If the hard limit of open files allows fewer than a case has, the tables show the actual number.
+
+Everyday requests are sent by Python, in rounds of half a second on one topic, and have no rate.
+
 --instructions runs the nodes in Valgrind's Callgrind, with a twentieth of the requests. The count omits the kernel, and a slowed node finds more
 requests that have arrived together. Other work of the machine prolongs a round, and so adds the instructions of the node's timers: the lowest count is shown.
 """
@@ -21,93 +26,91 @@ requests that have arrived together. Other work of the machine prolongs a round,
 import argparse
 import itertools
 import json
+import math
 import re
-import time
+from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from benches.measuring import Result, compiling_s, cpu_s
+from benches.measuring import Result, raise_file_limit
 from benches.report import KINDS, MACHINE, attempt, check_built, command_line, finish, save
-from benches.requests.cases import CASES, Case, Setup, warm_up_cases
-from benches.requests.generator import connected, connected_by_tls
-from benches.requests.preparing import prepare
-from benches.requests.servers import Servers, Side, instructions_of
-from benches.requests.tables import Rounds, report
-from tests.harness.assertions import eq
+from benches.requests.cases import CASES, MAX_KAFKA_IDLE, Case
+from benches.requests.everyday import EVERYDAY, Everyday, Topic
+from benches.requests.rounds import Rounds, measure_everyday, measure_prepared, warm_up
+from benches.requests.servers import Servers, Side
+from benches.requests.tables import WITHOUT_IDLE, report
 from tests.harness.programs import KRAFTIG
 
 CALLGRIND_SCALE = 1 / 20
-CALM_SHARE, CALM_ROUNDS = 0.1, 2  # a JVM is warm if it compiles for less than this share of its CPU time, in so many consecutive rounds
+OTHER_FILES = 200  # that a node has open, in addition to one for each partition
+ALL_CASES: list[Case | Everyday] = [*CASES, *EVERYDAY]
+
+Measured = Iterator[tuple[str, Rounds]]  # with the name of each case
 
 
-def run_round(servers: Servers, case: Case, args: argparse.Namespace) -> Result:
-    count = max(case.in_flight, round(case.requests * args.scale / case.connections))
-    total = count * case.connections
-    with servers.topic(case.partitions) as topic:
-        load, end_offset = prepare(servers, case, topic, count)
-        with connected_by_tls(servers.port, servers.tls, load) if servers.tls else connected(servers.port, load) as send:
-            if args.instructions:
-                servers.control_callgrind("zero")
-                send()
-                profiles = servers.take_profiles()
-                figures = {"instructions": sum(map(instructions_of, profiles)) / total}
-                for node_id, profile in enumerate(profiles if args.profiles else [], 1):
-                    (args.profiles / re.sub(r"\W+", "-", f"{case.name} {servers.side.name} {node_id}")).write_text(profile)
-            else:
-                cpu_before, compiling_before = cpu_s(*servers.pids), compiling_s(*servers.pids)
-                figures = send()
-                cpu, compiling = cpu_s(*servers.pids) - cpu_before, compiling_s(*servers.pids) - compiling_before
-                figures |= {"cpu_us": (cpu - compiling) / total * 1e6, "compiling_share": compiling / cpu}
-        eq(servers.end_offsets(topic, case.partitions), [end_offset] * case.partitions, f"{servers.side.name}: the end offsets after {case.name}")
-    return {"requests": total, **figures}
+def run_prepared(running: list[Servers], cases: list[Case], args: argparse.Namespace, failures: list[str]) -> Measured:
+    for case in cases:
+        with attempt(case.name, failures):
+            yield case.name, measure_prepared(running, case, args)
 
 
-def warm_up(kafka: Servers, setup: Setup, args: argparse.Namespace) -> None:
-    end, cases = time.monotonic() + setup.jvm_warm_up_s * args.scale, itertools.cycle(warm_up_cases(setup))
-    while time.monotonic() < end:
-        run_round(kafka, next(cases), args)
+def run_beside_idle(running: list[Servers], cases: list[Case], base: Path, args: argparse.Namespace, failures: list[str]) -> Measured:
+    if not cases:
+        return
+    without = Servers(running[0].side._replace(name=WITHOUT_IDLE), cases[0].setup, base / "without", args.instructions)
+    for case in cases:
+        if case.idle > MAX_KAFKA_IDLE and not running[-1].side.program:
+            running.pop().cluster.kill()
+        with attempt(case.name, failures):
+            for servers in running:
+                servers.grow_idle(min(case.idle, raise_file_limit() - OTHER_FILES))
+            rounds = measure_prepared([without, *running], case, args)
+            for servers in running:
+                servers.check_idle()
+            yield case.name, rounds
 
 
-def warm_up_for(kafka: Servers, case: Case, args: argparse.Namespace) -> None:
-    end, calm_rounds = time.monotonic() + case.setup.jvm_warm_up_s * args.scale, 0
-    while calm_rounds < CALM_ROUNDS and time.monotonic() < end:
-        is_calm = run_round(kafka, case, args)["compiling_share"] < CALM_SHARE
-        calm_rounds = calm_rounds + 1 if is_calm else 0
+def run_everyday(running: list[Servers], cases: list[Everyday], args: argparse.Namespace, failures: list[str]) -> Measured:
+    """Cases with many partitions share their topic, which Kafka needs seconds to create."""
+    for _, (first, *others) in itertools.groupby(cases, lambda case: case.partitions if case.partitions > 1 else case.name):
+        with ExitStack() as stack:
+            topics = [Topic(servers, stack.enter_context(servers.topic(first.partitions, first.compression)), first.partitions) for servers in running]
+            for servers, name, partitions in topics:
+                servers.write_to_each(name, [servers.leader.node_id] * partitions)
+            for case in (first, *others):
+                with attempt(case.name, failures):
+                    yield case.name, measure_everyday(topics, case, args)
 
 
-def alternate(sides: list[Servers], case: Case, args: argparse.Namespace) -> Rounds:
-    for servers in sides:
-        if not servers.side.program:
-            warm_up_for(servers, case, args)
-    rounds: Rounds = {servers.side.name: [] for servers in sides}
-    for number in range(1 + args.rounds):
-        for servers in reversed(sides) if number % 2 else sides:
-            rounds[servers.side.name].append(run_round(servers, case, args))
-    return {side: figures[1:] for side, figures in rounds.items()}
-
-
-def measure(cases: list[Case], sides: list[Side], args: argparse.Namespace, failures: list[str]) -> Result:
+def measure(cases: list[Case | Everyday], sides: list[Side], args: argparse.Namespace, failures: list[str]) -> Result:
     figures: Result = {"machine": MACHINE, "sides": [side.name for side in sides], "results": {}}
-    for setup, its_cases in itertools.groupby(cases, lambda case: case.setup):
+    for setup in dict.fromkeys(case.setup for case in cases):
+        prepared = [case for case in cases if case.setup == setup and isinstance(case, Case)]
+        everyday = [case for case in cases if case.setup == setup and isinstance(case, Everyday)]
         with TemporaryDirectory(prefix="kraftig-requests-", dir=args.dir) as base, attempt(f"start {setup.name}", failures):
             running = [Servers(side, setup, Path(base, str(i)), args.instructions) for i, side in enumerate(sides)]
             for servers in running:
                 if not servers.side.program:
                     warm_up(servers, setup, args)
-            for case in its_cases:
-                with attempt(case.name, failures):
-                    figures["results"][case.name] = alternate(running, case, args)
-                    save(args.json, figures)
+            for name, rounds in itertools.chain(
+                run_prepared(running, [case for case in prepared if not case.idle], args, failures),
+                run_everyday(running, everyday, args, failures),
+                run_beside_idle(running, [case for case in prepared if case.idle], Path(base), args, failures),
+            ):
+                figures["results"][name] = rounds
+                save(args.json, figures)
     return figures
 
 
 def parse_arguments() -> argparse.Namespace:
     parser = command_line(__doc__, has_marks=True)
-    parser.epilog = "cases (* only with --only):\n" + "\n".join(f"  {case.name}{' *' * case.is_optional}" for case in CASES)
+    parser.epilog = "cases (* only with --only):\n" + "\n".join(f"  {case.name}{' *' * case.is_optional}" for case in ALL_CASES)
     parser.add_argument("--only", type=re.compile, metavar="REGEX", help="the cases whose names contain this; `.` selects all")
     parser.add_argument("--against", default="kafka", metavar="OTHER", help="`kafka` (the default), another binary of kraftig, or `nothing`")
     parser.add_argument("--rounds", type=int, default=5, help="counted rounds of each case on each side (default: %(default)s)")
     parser.add_argument("--scale", type=float, default=1, help="multiplies the requests of a round, and the time of Kafka's warm-up")
+    parser.add_argument("--max-warm-up", type=float, default=math.inf, metavar="SECONDS", help="ends Kafka's warm-up for a case after this time")
     parser.add_argument("--instructions", action="store_true", help="count instructions instead of measuring time; needs Valgrind")
     parser.add_argument("--profiles", type=Path, metavar="DIR", help="with --instructions: keep the last profile of each case and node, for callgrind_annotate")
     parser.add_argument("--dir", type=Path, default=Path("/dev/shm"), help="for the nodes' directories (default: %(default)s)")
@@ -120,7 +123,7 @@ def parse_arguments() -> argparse.Namespace:
         parser.error("the required figures are relative to Kafka")
     if args.profiles and not args.instructions:
         parser.error("--profiles needs --instructions")
-    args.cases = [case for case in CASES if (args.only.search(case.name) if args.only else not case.is_optional)]
+    args.cases = [case for case in ALL_CASES if (args.only.search(case.name) if args.only else not case.is_optional)]
     if not args.cases:
         parser.error("--only matches no case; --help lists them")
     args.scale *= CALLGRIND_SCALE if args.instructions else 1
@@ -139,6 +142,7 @@ def main() -> None:
                 check_built(side.program)
         if args.profiles:
             args.profiles.mkdir(parents=True, exist_ok=True)
+        raise_file_limit()
         figures = measure(args.cases, sides, args, failures)
     marks = report(figures["results"], figures["sides"][:: -1 if args.swap else 1], args.require and KINDS["kafka"] in figures["sides"])
     print(figures["machine"])

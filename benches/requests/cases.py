@@ -37,13 +37,14 @@ class Case:
     max_cpu: float | None = None  # required, relative to Kafka
     min_rate: float | None = None
     partitions: int = 1
+    idle: int = 0  # further partitions, each with one record. With these, `requests` applies only to the first round.
     is_idempotent: bool = False
     is_optional: bool = False
 
     @property
     def what(self) -> str:
         words = [self.setup.name] * (self.setup != ONE_NODE) + ["idempotent"] * self.is_idempotent
-        words += [f"{self.partitions:,} partitions"] * (self.partitions > 1)
+        words += [f"{self.partitions:,} partitions"] * (self.partitions > 1) + [f"{self.idle:,} idle partitions"] * (self.idle > 0)
         return ", ".join([*words, f"{self.api} {self.batch.name}"])
 
     @property
@@ -71,6 +72,9 @@ SMALL = Batch("1 KB", 1, 900)
 DEFAULT = Batch("16 KiB", 16, 1000)  # fills the default `batch.size` of Kafka's producer
 LARGE = Batch("1 MB", 990, 1000)  # fills that of librdkafka
 
+MAX_KAFKA_IDLE = 2000  # with 6,000, its nodes with heaps of 1 GB do not finish
+IDLE_MARKS = {"per_s": Mark(0.7, at_least=True), "cpu_us": Mark(1.5)}  # relative to the same build without idle partitions
+
 # A round takes Kafka about a second on 2 cores, and writes at most 400 MB.
 CASES = [
     Case(ONE_NODE, "produce", SMALL, 1, 1, 8000),
@@ -94,6 +98,8 @@ CASES = [
     Case(REPLICATED, "produce", DEFAULT, 16, 5, 6400),
     Case(REPLICATED, "produce", DEFAULT, 1, 5, 2000, is_idempotent=True, is_optional=True),
     Case(REPLICATED, "produce", TINY, 1, 5, 40, partitions=1000, is_optional=True),
+    # Idle partitions are never deleted, so these cases are the last of their setup.
+    *(Case(REPLICATED, "produce", DEFAULT, 1, in_flight, 100, idle=idle) for idle in (MAX_KAFKA_IDLE, 6000, 20_000) for in_flight in (1, 5)),
     Case(DELAYED, "produce", DEFAULT, 1, 1, 100),
     Case(DELAYED, "produce", DEFAULT, 1, 5, 200, min_rate=3.5),
     Case(DELAYED, "produce", DEFAULT, 16, 5, 1280),

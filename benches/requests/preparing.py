@@ -43,8 +43,13 @@ def produce_pattern(frame: bytes, partition_count: int) -> tuple[bytes, bytes]:
     eq([partition["ErrorCode"] for partition in partitions], [0] * partition_count, "the errors of Produce")
     for partition in partitions:
         partition["BaseOffset"] = ~partition["BaseOffset"]
-    inverted = frame[:4] + encode("ProduceResponse", PRODUCE_VERSION, response)  # after the correlation id
-    return framed(frame), bytes(0xFF ^ one ^ other for one, other in zip(framed(frame), framed(inverted)))
+    return framed(frame), mask_of(frame, encode("ProduceResponse", PRODUCE_VERSION, response))
+
+
+def mask_of(frame: bytes, inverted_body: bytes) -> bytes:
+    """Returns the mask of a response and its size, given its body with all bits inverted that may change."""
+    inverted = frame[:4] + inverted_body  # after the correlation id
+    return bytes(0xFF ^ one ^ other for one, other in zip(framed(frame), framed(inverted)))
 
 
 @cache

@@ -18,9 +18,12 @@ from tests.harness.cleanup import kill_at_end
 from tests.harness.cluster import Cluster, Member
 from tests.harness.ports import free_ports
 from tests.harness.programs import run
+from tests.harness.records import batch
 from tests.harness.waiting import until
 
 LATEST = -1  # the timestamp with which ListOffsets returns the end offset
+NOT_SERVED = {3, 6}  # error codes of a broker that has not created a partition yet
+IDLE_TOPIC_PARTITIONS = 2000
 # The files of a round's topic are removed before the next round, so that this work is not measured and the logs fit into memory.
 PROPERTIES: dict = {"log_segment_delete_delay_ms": 200, "log_initial_task_delay_ms": 0}
 
@@ -31,7 +34,7 @@ class Side(NamedTuple):
 
 
 class Servers:
-    """The running nodes of a side. Node 1 leads all partitions. With `counts_instructions`, they run in Callgrind. `properties` are further keys of all nodes."""
+    """The running nodes of a side. Node 1 leads the measured partitions. With `counts_instructions`, they run in Callgrind. `properties` are further keys of all nodes."""
 
     def __init__(self, side: Side, setup: Setup, base: Path, counts_instructions: bool, properties: dict | None = None):
         self.side, self.counts_instructions = side, counts_instructions
@@ -39,6 +42,7 @@ class Servers:
         self.nodes, self.leader = list(self.cluster.nodes.values()), self.cluster[1]
         self.port, self.tls = self.leader.port, None  # for the measured requests
         self.topic_numbers = itertools.count()
+        self.idle: dict[str, int] = {}  # the number of partitions of each idle topic
         if setup.has_tls:
             self.port, certificate = add_tls_listener(self.leader)
             self.tls = ssl.create_default_context(cafile=certificate)
@@ -57,13 +61,52 @@ class Servers:
         if counts_instructions:
             self.control_callgrind("instrumentation", "on")
 
+    def create_led_by(self, topic: str, leaders: list[int], compression: str = "producer") -> None:
+        """Creates a topic with a partition for each leader, and waits until it is in the metadata of all nodes."""
+        assignments = [{"PartitionIndex": index, "BrokerIds": [leader, *self.cluster.nodes.keys() - {leader}]} for index, leader in enumerate(leaders)]
+        configs = [{"Name": "compression.type", "Value": compression}]
+        fields = {"Name": topic, "NumPartitions": -1, "ReplicationFactor": -1, "Assignments": assignments, "Configs": configs}
+        with self.leader.connect() as client:
+            eq(client.send("CreateTopics", 7, Topics=[fields])["Topics"][0]["ErrorCode"], 0, f"the error of creating {topic}")
+        for node in self.nodes:
+            until(f"all replicas of {topic} are in sync", lambda: self.count_in_sync(node, topic) == len(leaders))
+
+    def count_in_sync(self, node: Member, *topics: str) -> int:
+        """Returns the number of partitions that have all nodes in their ISR."""
+        with node.connect() as client:
+            return sum(len(one.in_sync) == len(self.nodes) for *_, partitions in client.metadata(*topics)[1] for one in partitions)
+
+    def write_to_each(self, topic: str, leaders: list[int]) -> None:
+        """Writes one record to each partition of a new topic."""
+        def is_written(node: Member) -> bool:
+            data = [{"Index": index, "Records": record} for index in pending]
+            with node.connect() as client:
+                responses = client.send("Produce", 7, Acks=-1, TopicData=[{"Name": topic, "PartitionData": data}])["Responses"][0]["PartitionResponses"]
+            eq({one["ErrorCode"] for one in responses} - {0, *NOT_SERVED}, set(), f"the errors of writing to {topic}")
+            pending[:] = [one["Index"] for one in responses if one["ErrorCode"]]
+            return not pending
+
+        record = batch(b"first")
+        for node_id in set(leaders):
+            pending = [index for index, leader in enumerate(leaders) if leader == node_id]
+            until(f"{topic} has its records", lambda: is_written(self.cluster[node_id]), every_s=0.2)
+
+    def grow_idle(self, partitions: int) -> None:
+        """Adds idle topics until they have this number of partitions. Their leaders are on all nodes."""
+        while (count := min(IDLE_TOPIC_PARTITIONS, partitions - sum(self.idle.values()))) > 0:
+            topic, leaders = f"idle-{next(self.topic_numbers):04}", list(itertools.islice(itertools.cycle(self.cluster.nodes), count))
+            self.create_led_by(topic, leaders)
+            self.write_to_each(topic, leaders)
+            self.idle[topic] = count
+
+    def check_idle(self) -> None:
+        eq(self.count_in_sync(self.leader, *self.idle), sum(self.idle.values()), f"{self.side.name}: the idle partitions that are in sync")
+
     @contextmanager
-    def topic(self, partitions: int) -> Iterator[str]:
+    def topic(self, partitions: int, compression: str = "producer") -> Iterator[str]:
         """Creates a topic, and waits until it is served. At the end, deletes it and waits until its files are removed."""
         name = f"round-{next(self.topic_numbers):04}"
-        with self.leader.connect() as client:
-            eq(client.create_topic(name, partitions, list(self.cluster.nodes))["ErrorCode"], 0, f"the error of creating {name}")
-        self.cluster.in_sync(name)
+        self.create_led_by(name, [self.leader.node_id] * partitions, compression)
         until(f"{name} is served", lambda: min(self.end_offsets(name, partitions)) == 0)
         yield name
         with self.leader.connect() as client:
@@ -75,7 +118,8 @@ class Servers:
         latest = [{"PartitionIndex": index, "Timestamp": LATEST} for index in range(partitions)]
         with self.leader.connect() as client:
             response = client.send("ListOffsets", 5, ReplicaId=-1, Topics=[{"Name": topic, "Partitions": latest}])
-        return [-1 if partition["ErrorCode"] else partition["Offset"] for partition in response["Topics"][0]["Partitions"]]
+        offsets = {one["PartitionIndex"]: -1 if one["ErrorCode"] else one["Offset"] for one in response["Topics"][0]["Partitions"]}
+        return [offsets[index] for index in range(partitions)]
 
     def new_producer_id(self) -> int:
         with self.leader.connect() as client:

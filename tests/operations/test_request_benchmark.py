@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 import sys
 from unittest.mock import patch
@@ -11,7 +12,7 @@ import pytest
 from tests.harness.programs import KRAFTIG, ROOT
 
 with patch.dict(os.environ):  # the import sets the variables that select the binaries
-    from benches.requests import cases, generator, preparing, servers
+    from benches.requests import cases, everyday, generator, preparing, servers
 
 CASES = ["fetch 16 KiB, 16 x 1", "idempotent, produce 16 KiB, 16 x 5", "TLS, produce 16 KiB, 1 x 5", "three replicas 2 ms apart, produce 16 KiB, 1 x 1"]
 
@@ -29,6 +30,32 @@ def test_cases_complete(tmp_path):
     # On any machine, the records travel to the followers, and their next fetches travel back.
     assert results[CASES[-1]]["kraftig"][0]["p50_us"] >= 4000
     assert benchmark("--from", tmp_path / "figures.json").stdout == run.stdout
+
+
+def test_everyday_cases_complete_beside_another_build(tmp_path):
+    run = benchmark("--only", "everyday.*( 200 partitions|compresses.*lz4)", "--against", KRAFTIG, "--dir", tmp_path)
+    assert run.returncode == 0, run.stderr
+    assert len(re.findall(r"^\| .* \| \d+\.\d\d \|$", run.stdout, re.M)) == 6
+
+
+def test_idle_partitions_have_one_record(tmp_path):
+    running = servers.Servers(servers.Side("kraftig", KRAFTIG), cases.ONE_NODE, tmp_path, counts_instructions=False)
+    for partitions in (2, 5, 5):
+        running.grow_idle(partitions)
+    running.check_idle()
+    assert [running.end_offsets(*topic) for topic in running.idle.items()] == [[1, 1], [1, 1, 1]]
+
+
+def test_an_error_fails_an_everyday_operation(tmp_path):
+    running = servers.Servers(servers.Side("kraftig", KRAFTIG), cases.ONE_NODE, tmp_path, counts_instructions=False)
+    with running.topic(partitions=1) as name:
+        topic = everyday.Topic(running, name, 1)
+        operations = [everyday.produce_json("zstd", 5, topic), everyday.offset_of_time(topic), everyday.metadata(topic)]
+        for operation in operations:
+            operation()
+    for operation in operations:
+        with pytest.raises(AssertionError, match="differs from the first one"):
+            operation()
 
 
 def test_an_error_fails_the_round(tmp_path):
