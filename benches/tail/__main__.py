@@ -13,6 +13,8 @@ batch, which goes to the leader of a random partition. A connection has at most 
 The latency of a record counts from the time at which it was due. So it includes up to 1 ms of lingering, and any delay of the generator ("late").
 Every response must be successful, the end offsets must show every record, and all replicas must be in sync at the end.
 
+The light load has only every fifth of these batches. On 2 cores the steady load nearly saturates Kafka, whose latency is then mostly the wait for a core.
+
 Each case starts on a quiet disk without dirty pages. The load runs for 2 s before its window. The window of a disturbance lasts from its cause until a
 second after its end, and at least 3 s. Its mark is relative to the lower of two medians: in the window, and in the second before it.
 
@@ -39,12 +41,12 @@ from benches.report import KINDS, MACHINE, attempt, check_built, command_line, f
 from benches.requests.cases import LARGE
 from benches.requests.generator import PROGRAM, load_generator
 from benches.requests.servers import Side
-from benches.tail.cases import CASES, Case, warm_up
+from benches.tail.cases import CASES, MAX_WARM_UP_S, Case, warm_up
 from benches.tail.disk import GB, Disk
 from benches.tail.nodes import Nodes, Sizes
 from benches.tail.plot import plot
 from benches.tail.steady import TICKS_PER_S
-from benches.tail.tables import OTHER_BUILD, print_marks, print_results
+from benches.tail.tables import OTHER_BUILD, print_marks, print_results, print_summary
 from tests.harness import cleanup
 from tests.harness.programs import KRAFTIG
 
@@ -54,7 +56,7 @@ def run_cluster(side: Side, pending: list[Case], args: argparse.Namespace, figur
     with tempfile.TemporaryDirectory(prefix="kraftig-tail-", dir=args.directory) as base, cleanup.scope():  # the nodes end before their files are removed
         nodes = Nodes(side, Path(base), args.sizes, args.properties if side.name == KINDS["kraftig"] else {})
         if not side.program:
-            warm_up(nodes)
+            warm_up(nodes, MAX_WARM_UP_S * args.scale if args.warm_up is None else args.warm_up)
         earlier_failures = len(failures)
         while pending and len(failures) == earlier_failures:
             case = pending.pop(0)
@@ -108,6 +110,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--rate", type=int, default=40_000, help=f"records a second, a multiple of {TICKS_PER_S} (default: %(default)s)")
     parser.add_argument("--partitions", type=int, default=2, help="of the load beside a disturbance (default: %(default)s)")
     parser.add_argument("--scale", type=float, default=1, help="reduces the data of disturbances and rates, their windows, and Kafka's warm-up")
+    parser.add_argument("--warm-up", type=float, metavar="SECONDS", help=f"the limit for Kafka's warm-up (default: {MAX_WARM_UP_S} times --scale)")
     parser.add_argument("--plot", type=Path, metavar="FILE", help=f"for the SVG (default: beside the JSON, which by default is in {PROGRAM.parent})")
     args = parser.parse_args()
     args.servers, args.cases = args.servers.split(","), [case for case in CASES if args.only.search(case.name)]
@@ -152,8 +155,9 @@ def main() -> None:
     if args.swap:
         others = dict(zip(names, names[1::-1] + names[2:]))
         results = {name: {others[side]: one for side, one in by_side.items()} for name, by_side in results.items()}
-    print_table(["setting", "value"], figures["settings"].items())
+    print_table(["setting", "value"], figures["settings"].items(), "Settings of the disk")
     print_results(results, names)
+    print_summary(results, names)
     marks = print_marks(results, names) if KINDS["kraftig"] in names else []
     if picture := plot(results, names):
         args.plot.write_text(picture)

@@ -20,6 +20,8 @@ DISTURBED_S = 30  # of steady load for which a disturbance needs disk space
 RECORD_BYTES = LARGE.value_bytes + 12  # with its share of the batch header and the indexes
 RESERVE_BYTES = GB
 WARM_UP_REQUESTS, CLOSED_WARM_UP_S, MAX_WARM_UP_S, WARM_UP_ROUND_S = 8000, 25, 75, 5
+# A server's CPU time depends on the number of requests more than on their size. So the light load has fewer batches, not smaller ones.
+LIGHT_PERIOD_MS = 5
 CALM_SHARE, CALM_ROUNDS = 0.1, 2  # a JVM is warm if it compiles for less than this share of its CPU time, in so many consecutive rounds
 
 
@@ -41,14 +43,20 @@ def steady(partitions: int) -> Case:
     return Case(f"steady, {partitions} partitions", "steady", lambda nodes: measure_window(nodes, partitions, undisturbed(nodes.sizes.seconds)))
 
 
+def light(partitions: int) -> Case:
+    return Case(f"light, {partitions} partitions", "steady", lambda nodes: measure_window(nodes, partitions, undisturbed(nodes.sizes.seconds, LIGHT_PERIOD_MS)))
+
+
 def disturbed(name: str, disturbance: Disturbance, topic: str | None = None) -> Case:
     return Case(f"with {name}", "disturbed", partial(measure_disturbed, disturbance), topic)
 
 
 HIGHEST_RATE = Case("highest rate", "rate", rates.highest_rate, LARGE_TOPIC)
+LIGHT = [light(2), light(100)]
 CASES = [
     steady(2),
     steady(100),
+    *LIGHT,
     disturbed("new segments", disturbances.new_segments),
     disturbed("compaction", disturbances.compaction),
     HIGHEST_RATE,
@@ -64,15 +72,15 @@ CASES = [
 ]
 
 
-def warm_up(kafka: Nodes) -> None:
+def warm_up(kafka: Nodes, max_s: float) -> None:
     """A JVM compiles a function only after thousands of calls. Small requests in a closed loop come first, and then the steady load."""
-    started_s, scale = time.monotonic(), kafka.sizes.scale
+    started_s, scale = time.monotonic(), max_s / MAX_WARM_UP_S
     while time.monotonic() < started_s + CLOSED_WARM_UP_S * scale:
         with kafka.temporary("warm-up") as topic:
             fill(kafka, topic, WARM_UP_REQUESTS * scale * len(encoded(SMALL)), SMALL)
             with reader(kafka, topic, SMALL) as read:
                 read()
     calm_rounds, partitions = 0, itertools.cycle([100, 2])
-    while calm_rounds < CALM_ROUNDS and time.monotonic() < started_s + MAX_WARM_UP_S * scale:
+    while calm_rounds < CALM_ROUNDS and time.monotonic() < started_s + max_s:
         figures = measure_window(kafka, next(partitions), undisturbed(WARM_UP_ROUND_S * scale))
         calm_rounds = calm_rounds + 1 if figures["compiling_s"] < CALM_SHARE * (figures["cpu_s"] + figures["compiling_s"]) else 0

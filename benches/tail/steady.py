@@ -55,6 +55,7 @@ class Window(NamedTuple):
 
     run: Callable[[SteadyLoad], str]  # returns at its end, with a description of what it has verified
     configs: dict[str, int] | None = None  # of the load's topic
+    period_ms: int = 1  # only the first millisecond of each period has records
 
 
 def batch_with(records: int) -> bytes:
@@ -67,7 +68,7 @@ def produce_request(topic: str, batches: dict[int, bytes]) -> bytes:
 
 
 @contextmanager
-def steady_load(nodes: Nodes, topic: str, max_s: float) -> Iterator[SteadyLoad]:
+def steady_load(nodes: Nodes, topic: str, max_s: float, period_ms: int = 1) -> Iterator[SteadyLoad]:
     """Writes one record to each partition, which creates the logs and waits until the followers fetch from them. Then starts the load on a quiet disk."""
     leaders, records = nodes.leaders(topic), nodes.sizes.rate // TICKS_PER_S
     for node in set(leaders):
@@ -75,7 +76,8 @@ def steady_load(nodes: Nodes, topic: str, max_s: float) -> Iterator[SteadyLoad]:
         with node.connect() as client:
             produce_pattern(client.exchange(produce_request(topic, first)), len(first))
     batches = [batch_with(ticks * records) for ticks in range(1, 1 + min(MAX_REQUEST_TICKS, LARGE.records // records))]
-    command = [str(word) for word in (load_generator(), "steady", round(max_s * TICKS_PER_S), len(batches), *(node.port for node in leaders))]
+    max_ticks = round(max_s * TICKS_PER_S / period_ms)
+    command = [str(word) for word in (load_generator(), "steady", max_ticks, period_ms, len(batches), *(node.port for node in leaders))]
     nodes.settle()
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
         try:
@@ -104,7 +106,7 @@ def measure_window(nodes: Nodes, partitions: int, window: Window) -> Result:
     """Runs the steady load on a new topic. The figures are those of the records that were due in the window."""
     records, lead_in_ticks = nodes.sizes.rate // TICKS_PER_S, STEP_MS * max(2, round(LEAD_IN_S * nodes.sizes.scale * TICKS_PER_S / STEP_MS))
     with nodes.temporary("steady", partitions, window.configs) as topic:
-        with steady_load(nodes, topic, nodes.sizes.seconds + 3 * LIMIT_S) as load:
+        with steady_load(nodes, topic, nodes.sizes.seconds + 3 * LIMIT_S, window.period_ms) as load:
             load.run_for(lead_in_ticks / TICKS_PER_S)
             generator_before_s = cpu_s(load.process.pid)
             with usage(nodes) as figures:
@@ -114,7 +116,8 @@ def measure_window(nodes: Nodes, partitions: int, window: Window) -> Result:
         nodes.check_replicated(topic, [1 + ticks * records for ticks in output["ticks"]])
     start = int((figures["started_s"] - load.started_s) * TICKS_PER_S)
     end = start + int(figures["seconds"] * TICKS_PER_S)
-    latencies_us, overslept_us = output["latencies_us"], output["overslept_us"]
+    # With a value for each millisecond, an index is a time. Repeating all values equally often changes no percentile.
+    latencies_us, overslept_us = ([value for value in output[name] for _ in range(window.period_ms)] for name in ("latencies_us", "overslept_us"))
     assert len(latencies_us) >= end, "the load has ended before the window"
     return figures | record_percentiles(latencies_us[start:end], records) | {
         "p50_before_us": record_percentiles(latencies_us[start // 2 : start], records)["p50_us"],
@@ -126,8 +129,8 @@ def measure_window(nodes: Nodes, partitions: int, window: Window) -> Result:
     }
 
 
-def undisturbed(seconds: float) -> Window:
+def undisturbed(seconds: float, period_ms: int = 1) -> Window:
     def run(load: SteadyLoad) -> str:
         load.run_for(seconds)
         return ""
-    return Window(run)
+    return Window(run, period_ms=period_ms)

@@ -1,11 +1,11 @@
 """Prints the results and the marks as tables in Markdown."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from benches.measuring import Result
 from benches.report import KINDS, Mark, print_table, show
-from benches.tail.cases import CASES, HIGHEST_RATE, Case
+from benches.tail.cases import CASES, HIGHEST_RATE, LIGHT, Case
 
 OTHER_BUILD = "other build"
 LATENCIES = {"p50_us": "p50, µs", "p99_us": "p99, µs", "p999_us": "p99.9, µs", "max_us": "max, µs", "max_at_s": "max at, s", "seconds": "window, s",
@@ -40,6 +40,26 @@ def print_results(results: Results, sides: list[str]) -> None:
         print_table(["rate", "server", *RATES.values()], [[case.name, side, *(show(one.get(name)) for name in RATES)] for case, side, one in rates])
 
 
+def print_summary(results: Results, sides: list[str]) -> None:
+    """Prints the main figures with a row for each case, and the sides next to each other."""
+    def print_cases(title: str, label: str, kinds: set[str], columns: dict[str, Callable[[Result], str]], text_columns: int = 1) -> None:
+        measured = {case.name: results[case.name] for case in CASES if case.kind in kinds and results.get(case.name)}
+        head = [f"{name}: {side}" if side == sides[0] else side for name in columns for side in sides]
+        rows = [[name, *(cell(by_side[side]) if side in by_side else "" for cell in columns.values() for side in sides)] for name, by_side in measured.items()]
+        if rows:
+            print_table([label, *head], rows, title, text_columns)
+
+    def figure(name: str, divisor: float = 1) -> Callable[[Result], str]:
+        return lambda one: show(one[name] / divisor) if name in one else ""
+
+    print_cases("Latency on a disk", "load", {"steady", "disturbed"}, {
+        "p50, ms": figure("p50_us", 1000), "p99": figure("p99_us", 1000), "p99.9": figure("p999_us", 1000),
+        "p99/p50": lambda one: f"{one['p99_us'] / one['p50_us']:.1f}", "cores": lambda one: f"{one['cpu_s'] / one['seconds']:.2f}",
+    })
+    print_cases("Disturbances", "load", {"disturbed"}, {"in the window": lambda one: one["verified"]}, text_columns=1 + len(sides))
+    print_cases("Rates on a disk", "rate", {"rate"}, {RATES[name]: figure(name) for name in ("mb_per_s", "cpu_s_per_gb", "disk_mb_per_s", "cached_percent")})
+
+
 def requirements(case: Case, by_side: dict[str, Result], sides: list[str]) -> Iterator[Requirement]:
     """A figure is None if its measurement has failed."""
     ours = by_side.get(KINDS["kraftig"], {})
@@ -47,7 +67,9 @@ def requirements(case: Case, by_side: dict[str, Result], sides: list[str]) -> It
     def beside(side: str, what: str, figure: str, mark: Mark) -> Requirement:
         return Requirement(f"{what} to that of {side}", ours.get(figure), by_side.get(side, {}).get(figure), mark, side in sides)
 
-    if case.kind == "steady":
+    if case in LIGHT:
+        yield beside(KINDS["kafka"], "p99 in µs", "p99_us", Mark(1))
+    elif case.kind == "steady":
         yield Requirement("p99 to the median, µs", ours.get("p99_us"), ours.get("p50_us"), Mark(4))
         yield Requirement("p99.9 to the median, µs", ours.get("p999_us"), ours.get("p50_us"), Mark(10))
         yield beside(KINDS["kafka"], "p99 in µs", "p99_us", Mark(1 / 20))
@@ -70,5 +92,5 @@ def print_marks(results: Results, sides: list[str]) -> list[bool]:
             met += [mark.is_met(ours, other)] * is_compared
             verdict = "not measured" if not is_compared else "met" if met[-1] else "**missed**"
             rows.append([case.name, what, show(ours), show(other), show(ours / other) if ours and other else "", str(mark), verdict])
-    print_table(["case", "mark", "kraftig", "compared with", "ratio", "required", "result"], rows)
+    print_table(["case", "mark", "kraftig", "compared with", "ratio", "required", "result"], rows, "Marks")
     return met

@@ -55,6 +55,12 @@ def test_a_stall_counts_for_all_records_that_were_due(running):
     assert sum(latency_us > 200_000 for latency_us in figures["maxima_us"]) >= 7
 
 
+def test_the_light_load_has_fewer_batches(running):
+    running.create("light")
+    with steady.steady_load(running, "light", max_s=0.1, period_ms=5) as load:
+        assert json.loads(load.read_line())["ticks"] == [20]
+
+
 def test_an_error_ends_the_load(running):
     running.create("deleted")
     with steady.steady_load(running, "deleted", max_s=nodes.LIMIT_S) as load, pytest.raises(AssertionError, match=r"partition 0 has the error [1-9]"):

@@ -15,7 +15,7 @@ use std::{env, io};
 
 const USAGE: &str = "usage:
     kraftig-load send PORT COUNT IN_FLIGHT RESPONSE_FILE REQUEST_FILE...
-    kraftig-load steady MAX_TICKS BATCH_COUNT LEADER_PORT...
+    kraftig-load steady MAX_TICKS PERIOD_MS BATCH_COUNT LEADER_PORT...
     kraftig-load delay PORT TARGET_PORT MILLISECONDS";
 
 /// The length of the size at the start of a frame.
@@ -41,9 +41,9 @@ fn run(arguments: &[&str]) -> Result<()> {
         ["send", port, count, in_flight, response, requests @ ..] if !requests.is_empty() => {
             send::run(port.parse()?, count.parse()?, in_flight.parse()?, response, requests)
         }
-        ["steady", max_ticks, batch_count, ports @ ..] if !ports.is_empty() => {
+        ["steady", max_ticks, period_ms, batch_count, ports @ ..] if !ports.is_empty() => {
             let leaders = ports.iter().map(|port| Ok(port.parse()?)).collect::<Result<_>>()?;
-            steady::run(max_ticks.parse()?, batch_count.parse()?, leaders)
+            steady::run(max_ticks.parse()?, period_ms.parse()?, batch_count.parse()?, leaders)
         }
         ["delay", port, target, ms] => {
             delay::run(port.parse()?, target.parse()?, Duration::from_millis(ms.parse()?))

@@ -4,7 +4,8 @@
 //! sent at the end of the tick. As in Kafka's producer, each leader has one connection with a limit
 //! of requests in flight. While that is reached, ticks accumulate, and the next request has larger
 //! batches for several partitions. Latencies count from the start of the tick, so they include
-//! every wait in this program.
+//! every wait in this program. With a period of more than a millisecond, there is a pause without
+//! records after each tick.
 //!
 //! The program uses no files. Its input starts with frames: a Produce request of version 7 for one
 //! topic without partitions, and batches with the records of 1, 2, ... ticks. It prints the time of
@@ -14,7 +15,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::num::NonZeroUsize;
+use std::num::{NonZeroU64, NonZeroUsize};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{self, Receiver, Sender};
@@ -23,6 +24,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use crate::{Result, SIZE_BYTES, TIMEOUT, await_line, connect};
 
+const TICK: Duration = Duration::from_millis(1);
 /// The default of `max.in.flight.requests.per.connection`.
 const MAX_IN_FLIGHT: usize = 5;
 /// The position of the topic's name in a response, after the correlation id and the topic count.
@@ -41,6 +43,8 @@ struct Load {
     /// The port of each partition's leader.
     leaders: Vec<u16>,
     started: Instant,
+    /// The time from the start of one tick to that of the next.
+    period_ms: NonZeroU64,
     /// The first tick that need not be sent. It only decreases.
     end: AtomicUsize,
 }
@@ -61,7 +65,12 @@ struct Sample {
 }
 
 /// Sends at most `max_ticks` ticks to the partitions, whose leaders have the ports `leaders`.
-pub(crate) fn run(max_ticks: usize, batch_count: NonZeroUsize, leaders: Vec<u16>) -> Result<()> {
+pub(crate) fn run(
+    max_ticks: usize,
+    period_ms: NonZeroU64,
+    batch_count: NonZeroUsize,
+    leaders: Vec<u16>,
+) -> Result<()> {
     let mut request_start = read_frame(&mut io::stdin())?;
     request_start.truncate(request_start.len().saturating_sub(size_of::<i32>()));
     let batches =
@@ -74,7 +83,14 @@ pub(crate) fn run(max_ticks: usize, batch_count: NonZeroUsize, leaders: Vec<u16>
         connections.push((port, socket));
     }
     let (started, since_1970) = (Instant::now(), SystemTime::UNIX_EPOCH.elapsed()?);
-    let load = Arc::new(Load { request_start, batches, leaders, started, end: max_ticks.into() });
+    let load = Arc::new(Load {
+        request_start,
+        batches,
+        leaders,
+        started,
+        period_ms,
+        end: max_ticks.into(),
+    });
     println!("{}", since_1970.as_micros());
 
     let stopped = Arc::clone(&load);
@@ -100,11 +116,12 @@ pub(crate) fn run(max_ticks: usize, batch_count: NonZeroUsize, leaders: Vec<u16>
 
 impl Load {
     fn stop(&self) {
-        self.end.fetch_min(self.started.elapsed().as_millis() as usize + 1, Ordering::Relaxed);
+        let current = self.started.elapsed().as_millis() as u64 / self.period_ms;
+        self.end.fetch_min(current as usize + 1, Ordering::Relaxed);
     }
 
     fn start_of(&self, tick: usize) -> Instant {
-        self.started + Duration::from_millis(tick as u64)
+        self.started + Duration::from_millis(tick as u64 * self.period_ms.get())
     }
 
     /// Returns a partition that looks random, and is the same in every run.
@@ -144,10 +161,10 @@ impl Load {
         let mut frame = Vec::new();
         while let Some(first) = own_ticks.next() {
             permits.recv()?;
-            let overslept = sleep_until(self.start_of(first + 1));
+            let overslept = sleep_until(self.start_of(first) + TICK);
             let (mut ticks, now) = (vec![first], Instant::now());
             while ticks.len() < self.batches.len()
-                && let Some(tick) = own_ticks.next_if(|&tick| self.start_of(tick + 1) <= now)
+                && let Some(tick) = own_ticks.next_if(|&tick| self.start_of(tick) + TICK <= now)
             {
                 ticks.push(tick);
             }
