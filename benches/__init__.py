@@ -6,4 +6,4 @@ from pathlib import Path
 DIST = Path(__file__).resolve().parents[1] / "target" / "dist"
 os.environ.setdefault("KRAFTIG", str(DIST / "kraftig"))
 os.environ.setdefault("KRAFTIG_CHECK", str(DIST / "kraftig-check"))
-os.environ.setdefault("KAFKA_VERSION", "4.2.0")  # that of the published figures
+os.environ.setdefault("KAFKA_VERSION", "4.4.0")

@@ -7,11 +7,12 @@ Each node gets a new directory on the same disk and the same server.properties, 
 and the tables show the best results of each. The modules of this package describe the tests. If one fails, the others still run, and the exit status is 1.
 
 Memory is the anonymous resident memory of the processes (RssAnon), without pages of the program's file. On a shared machine, rates and latencies vary by
-tens of per cent. CPU seconds vary less, because only the processes' own time counts.
+tens of per cent. CPU seconds vary less, because only the processes' own time counts, without the compiler threads of a JVM.
 """
 
 import argparse
 import json
+import os
 import sys
 from collections.abc import Callable, Iterable
 from functools import partial
@@ -20,12 +21,13 @@ from tempfile import TemporaryDirectory
 
 from benches.compare import acls, creations, groups, load, one_node, replication, shares, tiering, tls, tools, transactions
 from benches.compare.rows import TABLES
-from benches.measuring import Result, has_errors
+from benches.measuring import KAFKA_JVM, Result, has_errors
 from benches.report import KINDS, MACHINE, attempt, check_built, command_line, finish, print_comparison, save
 from tests.harness.programs import KRAFTIG
 
 SIDES = {"kraftig": "ours", "kafka": "kafka"}  # the keys of their results
-ON_ONE_NODE = "start,idle,warmup,produce,consume,read,produce:1024,consume:1024,read:1024,acklat,e2e,topics,memory,groups"
+# `topics` is late: Kafka serves no new topic until it has deleted the 10,000 partitions of that test.
+ON_ONE_NODE = "start,idle,warmup,produce,consume,read,produce:1024,consume:1024,read:1024,acklat,e2e,groups,topics,memory"
 # The arguments are the kind of the nodes, their directory, and --messages.
 Measure = Callable[[str, Path, int], Iterable[Result]]
 WITH_OWN_NODES: dict[str, Measure] = {
@@ -83,7 +85,8 @@ def main() -> None:
     parser = command_line(__doc__, has_marks=True)
     parser.add_argument("--messages", type=int, default=1_000_000, help="records of 100 B, and as many bytes in records of 1 KiB")
     parser.add_argument("--repeat", type=int, default=1, help="nodes of each kind; on each, producing, consuming and acknowledgements are measured three times")
-    parser.add_argument("--tests", type=lambda text: text.split(","), default=",".join([ON_ONE_NODE, *WITH_OWN_NODES]), help="default: %(default)s")
+    parser.add_argument("--tests", type=lambda text: text.replace("one_node", ON_ONE_NODE).split(","), default=",".join(["one_node", *WITH_OWN_NODES]),
+                        help=f"default: %(default)s; one_node stands for {ON_ONE_NODE}")
     parser.add_argument("--kinds", type=lambda text: text.split(","), default="kafka,kraftig", help="default: %(default)s")
     parser.add_argument("--dir", type=Path, help="for the nodes' directories (default: the system's temporary directory)")
     args = parser.parse_args()
@@ -95,6 +98,7 @@ def main() -> None:
         marks = [met for table in TABLES for met in report(table, figures, args)]
     else:
         check_built(KRAFTIG)
+        os.environ.update(KAFKA_JVM)
         figures = {"machine": MACHINE, "messages": args.messages, "results": {side: [] for side in SIDES.values()}}
         # The directories are removed only at the end: ext4 checks each inode that was recently deleted before it creates a new one.
         with TemporaryDirectory(prefix="kraftig-compare-", dir=args.dir) as base:

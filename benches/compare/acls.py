@@ -26,7 +26,7 @@ ALL, READ = 2, 3  # operations
 LITERAL = ALLOW = 3
 ACLS_PER_REQUEST = 5000
 RECORDS = 148  # of 100 bytes: they fill a batch of the default `batch.size`
-STARTS, ROUNDS, ROUND_REQUESTS = 10, 60, 40
+STARTS, ROUNDS, ROUND_REQUESTS = 10, 30, 40
 
 
 def create_request(acls: Iterable[tuple[int, str, str, int]]) -> bytes:

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from benches.measuring import LETTERS, Result, allocated_mib, cpu_s, latencies
+from benches.measuring import LETTERS, Result, allocated_mib, latencies, working_s
 from tests.harness.cleanup import defer
 from tests.harness.cluster import Cluster
 from tests.harness.waiting import LIMIT_S, until
@@ -21,7 +21,7 @@ from tests.harness.waiting import LIMIT_S, until
 CLIENTS = 4  # a broker processes the requests of a connection in order
 PENDING = 64
 WARM_UP_S = 10  # a JVM is slow before
-MEASURED_S = 10
+MEASURED_S = 5
 
 
 class Creations:
@@ -62,9 +62,9 @@ def measure(kind: str, base: Path, _messages: int) -> Iterator[Result]:
         controller_mib = max(allocated_mib(node.process.pid) for node in cluster.controllers.values())
         creations = Creations(cluster[4].bootstrap)
         time.sleep(WARM_UP_S)
-        started, cpu = time.monotonic(), cpu_s(*pids)
+        started, cpu = time.monotonic(), working_s(*pids)
         time.sleep(MEASURED_S)
-        cpu, ended = cpu_s(*pids) - cpu, time.monotonic()
+        cpu, ended = working_s(*pids) - cpu, time.monotonic()
         creations.stop()
         # The controller acknowledges committed records. The broker may receive them slightly later.
         topics = lambda: len(creations.clients[0].list_topics(timeout=LIMIT_S).topics)

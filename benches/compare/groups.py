@@ -16,7 +16,7 @@ from typing import Any
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from benches.measuring import NOT_READY, Result, allocated_mib, cpu_s, create_topics, new_node, seconds_of
+from benches.measuring import NOT_READY, Result, allocated_mib, create_topics, new_node, seconds_of, working_s
 from tests.harness.codec import decode_response, encode_request
 from tests.harness.node import Node
 from tests.harness.node_client import Client
@@ -24,10 +24,10 @@ from tests.harness.waiting import LIMIT_S
 
 TOPIC, PARTITIONS = "committed", 1000
 CONNECTIONS, PENDING = 8, 16
-COMMITS = 20_000  # per connection
+COMMITS = 10_000  # per connection
 IDLE_GROUPS = 10_000  # with one offset each
 LOADED_GROUPS = 1000  # with an offset of each partition
-RECORDS, READINGS = 1_000_000, 5
+RECORDS, RECORD_BYTES, READINGS = 100_000, 1000, 5
 
 
 def for_groups(api: str, version: int, prefix: str, count: int, **fields: Any) -> list[bytes]:
@@ -79,9 +79,9 @@ def commit_rates(node: Node) -> Iterator[Result]:
     commit_all(node, requests)
     for _ in range(3):  # a JVM is slow at first
         with ThreadPoolExecutor(CONNECTIONS) as threads:
-            cpu = cpu_s(node.process.pid)
+            cpu = working_s(node.process.pid)
             seconds = seconds_of(lambda: list(threads.map(repeat, requests)))
-        yield {"commits_per_s": count / seconds, "cpu_s_per_m_commits": (cpu_s(node.process.pid) - cpu) / count * 1e6}
+        yield {"commits_per_s": count / seconds, "cpu_s_per_m_commits": (working_s(node.process.pid) - cpu) / count * 1e6}
 
 
 def idle_groups(node: Node) -> Iterator[Result]:
@@ -111,7 +111,7 @@ def consuming(node: Node) -> Iterator[Result]:
     starts = [TopicPartition("read", p, 0) for p in range(4)]
     producer = Producer({"bootstrap.servers": node.bootstrap, "linger.ms": 20, "queue.buffering.max.messages": RECORDS})
     for i in range(RECORDS):
-        producer.produce("read", b"x" * 100, partition=i % len(starts))
+        producer.produce("read", b"x" * RECORD_BYTES, partition=i % len(starts))
         if not i % 10_000:
             producer.poll(0)
     assert not producer.flush(LIMIT_S), "records that were not acknowledged"
@@ -119,7 +119,7 @@ def consuming(node: Node) -> Iterator[Result]:
     def read(in_group: bool) -> float:
         """Reads everything several times, so that joining and clock ticks do not matter."""
         config = {"group.id": uuid.uuid4().hex, "auto.offset.reset": "earliest", "enable.auto.commit": in_group, "fetch.queue.backoff.ms": 10}
-        cpu, end = cpu_s(node.process.pid), time.monotonic() + LIMIT_S
+        cpu, end = working_s(node.process.pid), time.monotonic() + LIMIT_S
         with closing(Consumer({"bootstrap.servers": node.bootstrap, **config})) as consumer:
             consumer.subscribe(["read"]) if in_group else consumer.assign(starts)
             for i in range(READINGS):
@@ -129,7 +129,7 @@ def consuming(node: Node) -> Iterator[Result]:
                 while left:
                     assert time.monotonic() < end, f"{left} records cannot be read"
                     left -= len(consumer.consume(min(left, 10_000), 1))
-        return cpu_s(node.process.pid) - cpu
+        return working_s(node.process.pid) - cpu
 
     yield {"group_cpu_ratio": median(read(True) / max(read(False), 0.01) for _ in range(3))}
 

@@ -32,7 +32,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from benches.compare.raw_reader import RawReader
-from benches.measuring import Result, allocated_mib, cpu_s, has_errors, latencies, seconds_of
+from benches.measuring import Result, allocated_mib, has_errors, latencies, seconds_of, working_s
 from benches.report import command_line, save
 from tests.harness.waiting import until
 
@@ -43,7 +43,7 @@ REPEATS = {"produce": 3, "consume": 3, "read": 3, "acklat": 3}
 BATCHING = {"linger.ms": 5, "batch.size": 1_000_000, "queue.buffering.max.messages": 1_000_000, "max.in.flight.requests.per.connection": 5}
 IDLE_S = 5
 ACKS, UNCOUNTED_ACKS = 1000, 50
-E2E_RATE, E2E_S = 200, 10  # after one more second, which is not counted
+E2E_RATE, E2E_S = 200, 5  # after one more second, which is not counted
 MEMBERS = 4
 
 
@@ -94,15 +94,15 @@ class Load:
         return name
 
     def cost(self, size: int, count: int, cpu_before: float) -> Result:
-        return {"size": size, "got": count, "broker_cpu_s_per_m_msgs": (cpu_s(*self.pids) - cpu_before) / max(1, count) * 1e6}
+        return {"size": size, "got": count, "broker_cpu_s_per_m_msgs": (working_s(*self.pids) - cpu_before) / max(1, count) * 1e6}
 
     def memory(self) -> Result:
         return {"allocated_mib": allocated_mib(*self.pids)}
 
     def idle(self) -> Result:
-        before = cpu_s(*self.pids)
+        before = working_s(*self.pids)
         time.sleep(IDLE_S)
-        return {"cpu_pct": (cpu_s(*self.pids) - before) / IDLE_S * 100, **self.memory()}
+        return {"cpu_pct": (working_s(*self.pids) - before) / IDLE_S * 100, **self.memory()}
 
     def warmup(self) -> Result:
         load, admin, results = Load(self.bootstrap, self.pids, self.messages, self.replicas, self.config), AdminClient(self.config), []
@@ -121,7 +121,7 @@ class Load:
             acknowledged += error is None
         producer = self.producer(BATCHING)
         producer.list_topics(topic, timeout=LIMIT_S)
-        cpu, started = cpu_s(*self.pids), time.perf_counter()
+        cpu, started = working_s(*self.pids), time.perf_counter()
         for i in range(count):
             while True:
                 try:
@@ -139,7 +139,7 @@ class Load:
         start, count, misplaced = TopicPartition(self.topic(size), 0, 0), 0, 0
         with self.consumer({"auto.offset.reset": "earliest", "fetch.wait.max.ms": 100, "queued.min.messages": 1_000_000}) as consumer:
             _, end = consumer.get_watermark_offsets(start, timeout=LIMIT_S)
-            cpu, started = cpu_s(*self.pids), time.perf_counter()
+            cpu, started = working_s(*self.pids), time.perf_counter()
             consumer.assign([start])
             while count < end and time.perf_counter() < started + LIMIT_S:
                 for record in consumer.consume(min(10_000, end - count), timeout=0.5):
@@ -153,7 +153,7 @@ class Load:
         with self.consumer() as consumer:
             _, end = consumer.get_watermark_offsets(TopicPartition(topic, 0), timeout=LIMIT_S)
         with RawReader(int(port), topic, host) as reader:
-            cpu, started = cpu_s(*self.pids), time.perf_counter()
+            cpu, started = working_s(*self.pids), time.perf_counter()
             count = reader.read_until(end)
             return {"expected": end, "msgs_per_s": count / (time.perf_counter() - started), **self.cost(size, count, cpu)}
 
@@ -200,7 +200,7 @@ class Load:
         def leaders() -> int:
             topics = admin.list_topics(timeout=LIMIT_S).topics
             return sum(p.leader >= 0 for name in names if name in topics for p in topics[name].partitions.values())
-        cpu, started = cpu_s(*self.pids), time.perf_counter()
+        cpu, started = working_s(*self.pids), time.perf_counter()
         for request in requests:
             self.create(admin, request, partitions)
         created, unseen_s = time.perf_counter(), 0.0
@@ -208,14 +208,14 @@ class Load:
             assert unseen_s < LIMIT_S, "Metadata does not list all topics"
             time.sleep(0.5)
             unseen_s = time.perf_counter() - created
-        result = {"topics_per_s": count / (created - started), "unseen_ms": unseen_s * 1000, "broker_cpu_ms_per_topic": (cpu_s(*self.pids) - cpu) / count * 1000}
+        result = {"topics_per_s": count / (created - started), "unseen_ms": unseen_s * 1000, "broker_cpu_ms_per_topic": (working_s(*self.pids) - cpu) / count * 1000}
         producer, errors = self.producer({"linger.ms": 5}), []
         producer.list_topics(timeout=LIMIT_S)
-        cpu = cpu_s(*self.pids)
+        cpu = working_s(*self.pids)
         for name in names:
             producer.produce(name, payload(), partition=0, on_delivery=lambda error, _: errors.append(error))
         producer.flush(LIMIT_S)
-        result["broker_cpu_ms_per_first_record"] = (cpu_s(*self.pids) - cpu) / count * 1000
+        result["broker_cpu_ms_per_first_record"] = (working_s(*self.pids) - cpu) / count * 1000
         for request in requests:
             self.delete(admin, request)
         return {"expected": count, "got": errors.count(None), **result}

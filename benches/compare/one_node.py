@@ -1,10 +1,8 @@
 """Measures one node that is broker and controller: its start, the tests of load.py, and the cost of writing a trace."""
 
-import os
 import time
 from collections.abc import Iterator
 from pathlib import Path
-from unittest.mock import patch
 
 from confluent_kafka.admin import AdminClient
 
@@ -19,8 +17,7 @@ def start(kind: str, base: Path, messages: int, *flags: object) -> tuple[Node, L
     """Starts a new node, and writes a first record to a new topic."""
     node, errors = Node(kind, base), []
     node.format()
-    with patch.dict(os.environ, {"KAFKA_HEAP_OPTS": "-Xmx1G -Xms1G", **os.environ}):  # as in Kafka's own scripts; tests use less
-        ready_s = start_s(node, *flags)
+    ready_s = start_s(node, *flags)
     ready, load = time.perf_counter(), Load(node.bootstrap, [node.process.pid], messages)
     AdminClient(load.config).list_topics(timeout=LIMIT_S)
     topic, producer = load.topic("start"), load.producer()

@@ -27,9 +27,9 @@ TABLES: dict[str, tuple[str, list[tuple]]] = {
         ("create these topics, CPU of the node", "ms/topic", "topics", "broker_cpu_ms_per_topic", Mark(bound=1)),
         ("delay from the last creation until Metadata lists all topics", "ms", "topics", "unseen_ms", Mark(bound=0)),
         ("first record of a new partition, CPU of the node", "ms", "topics", "broker_cpu_ms_per_first_record", None),
-        ("memory after all rows above", "MiB", "memory", "allocated_mib", Mark(bound=64)),
         ("4 consumers join a group, until all have their partitions", "ms", "groups", "stable_ms", None),
         ("rebalance after one of them leaves", "ms", "groups", "rebalance_after_leave_ms", None),
+        ("memory after all rows above", "MiB", "memory", "allocated_mib", Mark(bound=64)),
     ]),
     "trace": ("Traces", [
         ("create 1,000 topics one by one, CPU of the node without `--trace`", "ms/topic", "trace", "without_ms", None),

@@ -7,7 +7,7 @@ JVM up and is not counted, nor is the time of a JVM's compiler threads.
 from collections.abc import Iterator
 from pathlib import Path
 
-from benches.measuring import KAFKA_JVM, Result, compiling_s, cpu_s, create_topics
+from benches.measuring import Result, create_topics, working_s
 from tests.harness.node import Node
 from tests.harness.programs import KRAFTIG, kafka_tool, run
 from tests.harness.shares import EARLIEST, ONE_NODE, configure_group
@@ -26,11 +26,11 @@ def consume(node: Node, group: str, records: int, keys: list[str]) -> Result:
     configure_group(node, group, EARLIEST)
     flags = [word for key in keys for word in ("--command-property", key)]
     pid = node.process.pid
-    before_s = cpu_s(pid) - compiling_s(pid)
+    before_s = working_s(pid)
     # The tool's timeout limits the whole run.
     out = kafka_tool("share-consumer-perf-test", "--bootstrap-server", node.bootstrap, "--topic", TOPIC, "--group", group, "--num-records", records,
                      "--timeout", LIMIT_S * 1000, *flags, limit=3 * LIMIT_S).stdout
-    spent_s = cpu_s(pid) - compiling_s(pid) - before_s
+    spent_s = working_s(pid) - before_s
     header, *_, row = (line.split(", ") for line in out.splitlines())
     columns = dict(zip(header, row))
     consumed = int(columns["data.consumed.in.nMsg"])
@@ -40,7 +40,6 @@ def consume(node: Node, group: str, records: int, keys: list[str]) -> Result:
 
 def measure(kind: str, base: Path, messages: int) -> Iterator[Result]:
     node = Node(kind, base, **ONE_NODE)
-    node.env = KAFKA_JVM
     node.format()
     create_topics(node.start(), {TOPIC: 1})
     records = {mode: max(1, int(messages * factor)) for mode, (factor, _) in MODES.items()}

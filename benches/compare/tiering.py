@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from benches.compare.raw_reader import RawReader
-from benches.measuring import KAFKA_JVM, Result, compiling_s, cpu_s, create_topics, seconds_of
+from benches.measuring import Result, create_topics, seconds_of, working_s
 from tests.harness.node import Node
 from tests.harness.node_client import Client
 from tests.harness.programs import KRAFTIG, run
@@ -35,10 +35,6 @@ def last_tiered(client: Client, topic: str) -> int:
     return int(client.send("ListOffsets", 9, ReplicaId=-1, Topics=topics)["Topics"][0]["Partitions"][0]["Offset"])
 
 
-def spent_s(node: Node) -> float:
-    return cpu_s(node.process.pid) - compiling_s(node.process.pid)
-
-
 def cache(store: Path) -> None:
     """Reads all objects into the page cache. Kafka leaves them there, and kraftig does not."""
     for path in filter(Path.is_file, store.rglob("*")):
@@ -57,25 +53,24 @@ def one_round(node: Node, topic: str, records: int) -> Result:
     *complete, active = sorted(directory.glob("*.log"))
     size, end = sum(file.stat().st_size for file in complete), int(active.stem)
     with Client(node.port) as client:
-        before_s = spent_s(node)
+        before_s = working_s(node.process.pid)
         configure(node, topic, "remote.storage.enable=true")
         until("the complete segments are uploaded", lambda: last_tiered(client, topic) >= end - 1, every_s=0.1)
-        upload_s = spent_s(node) - before_s
+        upload_s = working_s(node.process.pid) - before_s
     configure(node, topic, "local.retention.bytes=1")
     until("their local files are removed", lambda: not any(file.stem[:20] < active.stem for file in directory.glob("*.log*")), every_s=0.1)
     os.sync()
     cache(node.base / "remote")
     with RawReader(node.port, topic) as reader:
-        before_s = spent_s(node)
+        before_s = working_s(node.process.pid)
         took_s = seconds_of(lambda: reader.read_until(end))
-        read_s = spent_s(node) - before_s
+        read_s = working_s(node.process.pid) - before_s
     return {"upload_cpu_s_per_gb": upload_s / size * 1e9, "read_mb_per_s": size / took_s / 1e6, "read_cpu_s_per_gb": read_s / size * 1e9}
 
 
 def measure(kind: str, base: Path, messages: int) -> Iterator[Result]:
     (root := base / "remote").mkdir(parents=True)
     node = Node(kind, base, **plugin_keys(root) | broker_keys(1))
-    node.env = KAFKA_JVM
     node.format()
     node.start()
     records = max(messages // 2, SEGMENTS * MIN_SEGMENT_BYTES // RECORD_BYTES)

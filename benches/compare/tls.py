@@ -16,7 +16,7 @@ from tests.harness.node import Node
 from tests.harness.waiting import LIMIT_S
 
 CLIENTS = 1000  # that connect at the same moment
-ROUNDS = 5  # a JVM needs some before it is fast
+ROUNDS = 4  # a JVM needs some before it is fast
 
 
 async def connect(port: int, context: ssl.SSLContext, request: bytes) -> None:

@@ -29,6 +29,7 @@ VERSIONS = {"FindCoordinator": 1, "InitProducerId": 1, "AddPartitionsToTxn": 0, 
 CONCURRENT_TRANSACTIONS = 51  # the previous transaction is not complete yet
 RETRY_S = 0.02  # retry backoff of clients
 TRANSACTIONS = 500  # per round
+MAX_PREPARED_S = 3  # of a round. With Kafka, the client spends most of it in its backoff.
 RECORDS = 10
 ROUNDS = 3  # a JVM is slow at first
 JAVA_ROUNDS = 10  # the client also runs in a JVM
@@ -97,6 +98,8 @@ def with_prepared_requests(node: Node, topic: str) -> Result:
         responses.append(connection.exchange(produce))  # each is different, so it is decoded later
         call(*commit)
         seconds.append(time.perf_counter() - began)
+        if sum(seconds) > MAX_PREPARED_S:
+            break
     assert not (errors := {error_of("Produce", response) for response in responses} - {0}), f"Produce: errors {errors}"
     return {"raw_commits_per_s": len(seconds) / sum(seconds), **latencies(seconds, "raw_")}
 
