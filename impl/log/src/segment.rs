@@ -64,7 +64,7 @@ pub(crate) struct Segment {
 }
 
 /// Identifies a segment until it is replaced or truncated.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Identity(Arc<Mutex<Weak<File>>>);
 
 pub(crate) fn log_path(directory: &Path, base: i64) -> PathBuf {

@@ -61,6 +61,13 @@ pub struct Findings {
 }
 
 impl Verification {
+    /// Returns a test of whether a log still has the segment. A slow [run](Self::run) should end
+    /// once it fails, because the open file retains the space of a deleted segment.
+    pub fn segment_test(&self) -> impl Fn(&Log) -> bool + use<> {
+        let (base, identity) = (self.origin.offsets.start, self.origin.identity.clone());
+        move |log| log.segments[log.segment_at(base)].has_identity(&identity)
+    }
+
     /// Reads the segment and its indexes, and changes nothing. A file that is missing, too short or
     /// unreadable is a result and no error. `pace` gets the number of bytes after each read. If it
     /// returns `false`, the result is `None`.

@@ -152,8 +152,14 @@ impl Partition {
         let Some(verification) = verification.map_err(|error| self.failed(error))?.flatten() else {
             return Ok(false);
         };
-        let result = verification.run(pace).map_err(|error| self.failed(error))?;
-        let result = result.ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)?;
+        let is_in = verification.segment_test();
+        let has_segment = || self.with_log(|log, _| is_in(log));
+        let result = verification.run(&mut |bytes| pace(bytes) && has_segment() == Some(true));
+        let result = match result.map_err(|error| self.failed(error))? {
+            Some(result) => result,
+            None if has_segment() == Some(false) => return Ok(false),
+            None => return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER),
+        };
         let findings = self.lock().change_log(self, |log| log.verified(result, now_ms()))?;
         // Readers may wait for the verification.
         self.wake();
