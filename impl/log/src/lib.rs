@@ -112,6 +112,6 @@ pub use page_cache::WriteBack;
 pub use patch::{CutCopy, Patch, Patched};
 pub use producers::{parse_snapshot as parse_producers, produced, producer_entry};
 pub use read::{Batches, ReadSlice};
-pub use retain::remove_deleted;
+pub use retain::{remove_deleted, remove_deleted_with};
 pub use tiers::{Export, Exported, RemoteState};
 pub use transactions::AbortedTransaction;

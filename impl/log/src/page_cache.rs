@@ -2,6 +2,7 @@
 //! displace them. None of this changes what is durable or what a reader gets.
 
 use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use kraftig_host::os;
@@ -17,6 +18,8 @@ const OLD_AFTER_BYTES: u64 = 128 << 20;
 const EVICTION_BYTES: u64 = 4 << 20;
 /// A distance that the read-ahead of the system does not reach.
 const BEYOND_READ_AHEAD: u64 = 16 << 20;
+/// The largest segment has 64 [regions](UncachedRegions) of this size.
+const REGION_BYTES: u64 = 32 << 20;
 
 /// Bytes of a segment that are ready to be written to the disk. It needs no lock on the log.
 #[derive(Debug)]
@@ -81,6 +84,28 @@ impl Log {
     }
 }
 
+/// The regions of an open file in which old records were not cached, with a bit for each. They are
+/// not probed again: a probe reads a single page, which interrupts the system's read-ahead.
+#[derive(Debug, Default)]
+pub(crate) struct UncachedRegions(AtomicU64);
+
+/// Returns whether the old records in `range` are in a part of the file that was not cached.
+fn is_in_uncached_region(file: &File, range: &Range<u64>) -> bool {
+    let (UncachedRegions(regions), last) = (&file.uncached, range.end - 1);
+    let region = 1 << (last / REGION_BYTES).min(63);
+    if regions.load(Ordering::Relaxed) & region != 0 {
+        return true;
+    }
+    // The read-ahead may hide that a slow reader gets its records from the disk.
+    let ahead = range.end + BEYOND_READ_AHEAD;
+    let looks_ahead = || passed(range.clone()).is_some() && file.len().is_ok_and(|len| ahead < len);
+    let is_uncached = file.is_uncached(last) || looks_ahead() && file.is_uncached(ahead);
+    if is_uncached && regions.fetch_or(region, Ordering::Relaxed) == 0 {
+        os::read_further_ahead(file.as_std());
+    }
+    is_uncached
+}
+
 /// What a slice knows about its records in the cache.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Caching {
@@ -109,11 +134,18 @@ impl Caching {
         read: impl FnOnce() -> Result<usize, E>,
     ) -> Result<usize, E> {
         // Readers advance through a segment, so its cached bytes end rather than begin in a slice.
-        let is_uncached = *self.was_uncached.get_or_init(|| file.is_uncached(rest.end - 1));
+        let is_uncached = *self.was_uncached.get_or_init(|| {
+            if self.is_old {
+                is_in_uncached_region(file, &rest)
+            } else {
+                file.is_uncached(rest.end - 1)
+            }
+        });
         let read_and_evict = || {
             let len = read()?;
-            if self.is_old {
-                evict_behind(file, rest.start..rest.start + len as u64, is_uncached);
+            // Records that were in the cache before stay for other readers.
+            if self.is_old && is_uncached {
+                evict_behind(file, rest.start..rest.start + len as u64);
             }
             Ok(len)
         };
@@ -121,17 +153,11 @@ impl Caching {
     }
 }
 
-/// Removes old records from the cache after `range` was read, if their reader is in a part of the
-/// log that was not cached. Those that were in the cache before stay for other readers.
-fn evict_behind(file: &File, range: Range<u64>, was_uncached: bool) {
-    let len = || file.len().unwrap_or_default();
-    // The read-ahead may hide that a slow reader gets its records from the disk.
-    let ahead = range.end + BEYOND_READ_AHEAD;
-    if was_uncached && range.end == len() {
+/// Removes old records from the cache after `range` was read.
+fn evict_behind(file: &File, range: Range<u64>) {
+    if file.len().is_ok_and(|len| len == range.end) {
         os::drop_cached_pages(file.as_std());
-    } else if let Some(behind) = passed(range)
-        && (was_uncached || ahead < len() && file.is_uncached(ahead))
-    {
+    } else if let Some(behind) = passed(range) {
         os::drop_cached_range(file.as_std(), behind);
     }
 }

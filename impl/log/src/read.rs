@@ -78,6 +78,12 @@ impl ReadSlice {
         matches!(self.source, Source::Memory(_))
     }
 
+    /// Returns whether the records are so far from the end of their log that they are not kept in
+    /// the page cache.
+    pub fn is_old(&self) -> bool {
+        self.caching.is_old()
+    }
+
     /// Replaces the buffer of [`from_bytes`](Self::from_bytes) by a copy, also in all clones and
     /// parts of this slice. Returns the number of copied bytes, which is 0 if it is a copy already.
     pub fn detach(&self) -> usize {

@@ -473,10 +473,18 @@ pub(crate) fn mark_deleted(path: &Path) -> Result<Option<PathBuf>, DiskError> {
 /// Removes the files of a log's [deleted segments](Log::take_deleted). It first makes their new
 /// names durable: a power loss could otherwise bring back a segment without the next one.
 pub fn remove_deleted(files: &[PathBuf]) -> Result<(), DiskError> {
+    remove_deleted_with(files, &disk::remove)
+}
+
+/// Like [`remove_deleted`], but passes each file to `remove`, which may postpone its removal.
+pub fn remove_deleted_with(
+    files: &[PathBuf],
+    remove: &dyn Fn(&Path) -> Result<(), DiskError>,
+) -> Result<(), DiskError> {
     let Some(first) = files.first() else { return Ok(()) };
     match disk::sync_parent(first) {
         // The log was deleted or moved in the meantime, and the files with its directory.
         Err(error) if error.is_not_found() => Ok(()),
-        flushed => flushed.and_then(|()| files.iter().try_for_each(|path| disk::remove(path))),
+        flushed => flushed.and_then(|()| files.iter().try_for_each(|path| remove(path))),
     }
 }

@@ -7,11 +7,12 @@ use std::num::NonZero;
 use std::ops::Range;
 use std::os::fd::{AsRawFd, BorrowedFd};
 use std::os::unix::ffi::OsStringExt as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use rustix::fs::{MemfdFlags, memfd_create, sendfile};
+use rustix::fs::{MemfdFlags, Mode, OFlags, fstatfs, memfd_create, sendfile, statfs};
 use rustix::io::Errno;
 use rustix::net::SendFlags;
 use rustix::param::{clock_ticks_per_second, page_size};
@@ -23,8 +24,15 @@ use tokio::io::Interest;
 use tokio::net::TcpStream;
 
 use super::{
-    CachedRead, RunningProcess, SendFileError, ThreadId, ThreadState, Usage, portable, program_name,
+    CachedRead, RunningProcess, SendFileError, Shortening, ThreadId, ThreadState, Usage, portable,
+    program_name,
 };
+
+// Types of file systems, from `linux/magic.h`.
+const BTRFS: u32 = 0x9123_683e;
+const EXT4: u32 = 0xef53;
+const OVERLAYFS: u32 = 0x794c_7630;
+const XFS: u32 = 0x5846_5342;
 
 /// Does not copy the bytes to user space.
 #[inline]
@@ -87,6 +95,9 @@ pub(super) fn sync_all(file: &File) -> io::Result<()> {
 /// Uses none of the flags that wait: with them, the call would consume the error of a write-back.
 #[allow(unsafe_code, reason = "rustix lacks this call")]
 pub(super) fn start_write_back(file: &File, range: Range<u64>) {
+    if fstatfs(file).is_ok_and(|found| found.f_type as u32 == OVERLAYFS) {
+        return write_back_through_overlay(file);
+    }
     // The length 0 would mean the rest of the file.
     if let (Ok(start), Ok(len @ 1..)) =
         (i64::try_from(range.start), i64::try_from(range.end.saturating_sub(range.start)))
@@ -94,6 +105,72 @@ pub(super) fn start_write_back(file: &File, range: Range<u64>) {
         // SAFETY: the file is open, and the call accesses no memory of this process.
         unsafe { libc::sync_file_range(file.as_raw_fd(), start, len, libc::SYNC_FILE_RANGE_WRITE) };
     }
+}
+
+/// On overlayfs the pages belong to an underlying file, which `sync_file_range` does not reach. A
+/// query of the extents does, and can write the file first. Unlike `fdatasync`, it leaves an error
+/// to the next flush. Unlike `POSIX_FADV_DONTNEED`, it leaves the pages in the cache.
+#[allow(unsafe_code, reason = "rustix lacks this call")]
+fn write_back_through_overlay(file: &File) {
+    /// `struct fiemap` of `linux/fiemap.h`.
+    #[derive(Default)]
+    #[repr(C)]
+    struct ExtentQuery {
+        start: u64,
+        length: u64,
+        flags: u32,
+        mapped_extents: u32,
+        extent_count: u32,
+        reserved: u32,
+    }
+    const FS_IOC_FIEMAP: libc::Ioctl = libc::_IOWR::<ExtentQuery>(b'f' as u32, 11);
+    const FIEMAP_FLAG_SYNC: u32 = 1;
+    let mut query = ExtentQuery { length: 1, flags: FIEMAP_FLAG_SYNC, ..ExtentQuery::default() };
+    // SAFETY: the file is open. With an `extent_count` of 0, the call accesses only `query`.
+    unsafe { libc::ioctl(file.as_raw_fd(), FS_IOC_FIEMAP, &raw mut query) };
+}
+
+pub(super) fn shorten_unused(path: &Path, step_bytes: u64) -> io::Result<Shortening> {
+    // On others, a lease may miss readers: those of another host, or of a layer of overlayfs.
+    if ![BTRFS, EXT4, XFS].contains(&(statfs(path)?.f_type as u32)) {
+        return Ok(Shortening::Impossible);
+    }
+    let flags = OFlags::WRONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+    let file = File::from(rustix::fs::open(path, flags, Mode::empty())?);
+    match take_lease(&file) {
+        Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(Shortening::InUse),
+        result => result?,
+    }
+    // Sockets refer to the pages that they have yet to send, and a cut within a folio would fill
+    // its rest with zeros. A folio has at most 2,048 pages, and is aligned to its size.
+    let step_bytes = step_bytes.max(1).next_multiple_of(2048 * page_size() as u64);
+    let found = file.metadata()?;
+    if found.nlink() > 1 || found.len() <= step_bytes {
+        return Ok(Shortening::Impossible);
+    }
+    file.set_len((found.len() - 1) / step_bytes * step_bytes)?;
+    Ok(Shortening::Shortened)
+}
+
+/// Fails if the file is open or mapped elsewhere. Otherwise others cannot open it until `file` is
+/// closed.
+#[allow(unsafe_code, reason = "rustix lacks these calls")]
+fn take_lease(file: &File) -> io::Result<()> {
+    const F_SETSIG: libc::c_int = 10;
+    // An attempt to open it sends a signal. The default, SIGIO, would end this process, whereas
+    // SIGURG is ignored.
+    for (command, argument) in [(F_SETSIG, libc::SIGURG), (libc::F_SETLEASE, libc::F_WRLCK)] {
+        // SAFETY: the file is open, and these commands access no memory of this process.
+        if unsafe { libc::fcntl(file.as_raw_fd(), command, argument) } != 0 {
+            return Err(io::Error::last_os_error());
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn read_further_ahead(file: &File) {
+    // It is only advice.
+    let _ = rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::Sequential);
 }
 
 pub(super) fn drop_cached_range(file: &File, position: u64, len: Option<NonZero<u64>>) {
@@ -284,6 +361,15 @@ mod tests {
         };
         assert_eq!(Stat::parse(text), Some(stat));
         assert_eq!(Stat::parse("7 (a) S 1"), None);
+    }
+
+    #[test]
+    fn opening_a_leased_file_does_not_end_the_process() {
+        let file = portable::anonymous_file().unwrap();
+        take_lease(&file).unwrap();
+        let path = format!("/proc/self/fd/{}", file.as_raw_fd());
+        let opened = rustix::fs::open(path, OFlags::NONBLOCK, Mode::empty());
+        assert_eq!(opened.err(), Some(Errno::WOULDBLOCK));
     }
 
     #[test]

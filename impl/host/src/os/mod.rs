@@ -115,9 +115,33 @@ pub fn sync_all(file: &File) -> io::Result<()> {
 
 /// Starts to write the changed pages of a range to the disk, where the system can. This makes
 /// nothing durable. It reports no error and consumes none: the next flush of the file fails if a
-/// page could not be written. Blocks while the disk's queue is full.
+/// page could not be written. Blocks while the disk's queue is full. On overlayfs it writes all
+/// changed pages of the file, and waits for them.
 pub fn start_write_back(file: &File, range: Range<u64>) {
     selected!(start_write_back(file, range));
+}
+
+/// The result of [`shorten_unused`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Shortening {
+    /// The file has lost its end.
+    Shortened,
+    /// A process has the file open or mapped.
+    InUse,
+    /// The file has at most one step left, or has another name, or the system cannot tell whether
+    /// it is in use.
+    Impossible,
+}
+
+/// Frees about `step_bytes` at the end of a file, unless a reader could notice that. Does not
+/// follow a symbolic link.
+pub fn shorten_unused(path: &Path, step_bytes: u64) -> io::Result<Shortening> {
+    selected!(shorten_unused(path, step_bytes))
+}
+
+/// Asks the system for a larger read-ahead while `file` is open, where it can.
+pub fn read_further_ahead(file: &File) {
+    selected!(read_further_ahead(file));
 }
 
 /// Asks the system to remove the unchanged pages of a file from its cache, where it can.

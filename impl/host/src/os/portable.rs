@@ -24,7 +24,8 @@ use tokio::net::TcpStream;
 use tokio::time::sleep;
 
 use super::{
-    CachedRead, RunningProcess, SendFileError, ThreadId, ThreadState, Usage, program_name,
+    CachedRead, RunningProcess, SendFileError, Shortening, ThreadId, ThreadState, Usage,
+    program_name,
 };
 
 /// Maximum number of bytes that [`send_file`] reads at once. Those that the socket does not accept
@@ -204,6 +205,14 @@ pub fn mark_signals_handled() {
 pub(super) fn continue_when_parent_ends() {}
 
 pub(super) fn start_write_back(_: &File, _: Range<u64>) {}
+
+/// POSIX cannot tell whether a file has readers.
+#[allow(clippy::unnecessary_wraps, reason = "the version for Linux can fail")]
+pub(super) fn shorten_unused(_: &Path, _: u64) -> io::Result<Shortening> {
+    Ok(Shortening::Impossible)
+}
+
+pub(super) fn read_further_ahead(_: &File) {}
 
 pub(super) fn drop_cached_range(_: &File, _: u64, _: Option<NonZero<u64>>) {}
 

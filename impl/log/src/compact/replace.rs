@@ -18,7 +18,8 @@ use crate::log::Log;
 use crate::manifest::ManifestWrite;
 use crate::producers;
 use crate::purged::{self, PREPARED, PURGED};
-use crate::segment::{files, marked};
+use crate::retain::mark_deleted;
+use crate::segment::{files, log_path, marked};
 
 /// The remaining file operations of a replacement that is already visible to readers.
 #[derive(Debug)]
@@ -33,6 +34,10 @@ pub struct Replacement {
 enum Step {
     Rename(PathBuf, PathBuf),
     Remove(PathBuf),
+    /// Renames the records of an old segment to `.deleted`.
+    MarkDeleted(PathBuf),
+    /// Removes such a file, once its new name is durable.
+    RemoveDeleted(PathBuf),
     /// Flushes the directory, so that all preceding steps are durable before the following ones.
     Flush(PathBuf),
     /// Writes the manifest without the old segments.
@@ -40,10 +45,12 @@ enum Step {
 }
 
 impl Step {
-    fn carry_out(&self) -> Result<(), DiskError> {
+    fn carry_out(&self, remove: &dyn Fn(&Path) -> Result<(), DiskError>) -> Result<(), DiskError> {
         match self {
             Self::Rename(from, to) => disk::rename(from, to),
             Self::Remove(path) => disk::remove(path),
+            Self::MarkDeleted(path) => mark_deleted(path).map(drop),
+            Self::RemoveDeleted(path) => remove(&marked(path, ".deleted")),
             Self::Flush(directory) => disk::sync_dir(directory),
             Self::Unlist(write) => write.store(),
         }
@@ -83,11 +90,16 @@ impl Replacement {
             if old.base > base && old.base >= new.segment.summary.end {
                 steps.push_back(flush());
             }
-            steps.extend(files(directory, old.base).map(Step::Remove));
+            let [records, indexes @ ..] = files(directory, old.base);
+            steps.push_back(Step::MarkDeleted(records));
+            steps.extend(indexes.map(Step::Remove));
         }
         let snapshot = |base: &i64| Step::Remove(directory.join(producers::snapshot_name(*base)));
         steps.extend(snapshots.iter().map(snapshot));
         steps.push_back(flush());
+        steps.extend(
+            new.sources.iter().map(|old| Step::RemoveDeleted(log_path(directory, old.base))),
+        );
         // The log is renamed first: an index without the suffix beside a log with it would be
         // mistaken for an old one.
         let mut places = names.iter().map(|name| Step::Rename(marked(name, SWAP), name.clone()));
@@ -107,9 +119,18 @@ impl Replacement {
     /// After an error the next call continues where this one stopped. If the disk has failed, stop
     /// using the log directory.
     pub fn finish(&self) -> Result<(), DiskError> {
+        self.finish_with(&disk::remove)
+    }
+
+    /// Like [`finish`](Self::finish), but passes the files with the old records to `remove`, which
+    /// may postpone their removal. Their names end in `.deleted`, durably.
+    pub fn finish_with(
+        &self,
+        remove: &dyn Fn(&Path) -> Result<(), DiskError>,
+    ) -> Result<(), DiskError> {
         let mut steps = lock(&self.steps);
         while let Some(step) = steps.front() {
-            step.carry_out()?;
+            step.carry_out(remove)?;
             steps.pop_front();
         }
         Ok(())

@@ -11,6 +11,9 @@ use std::io::{self, IoSlice};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use kraftig_host::os::Shortening;
+
+use crate::page_cache::UncachedRegions;
 #[cfg(not(feature = "simulated-disk"))]
 use real as device;
 use real::Opening;
@@ -64,6 +67,7 @@ fn at<T>(action: &'static str, path: &Path, result: io::Result<T>) -> Result<T> 
 pub struct File {
     inner: device::Handle,
     path: Box<Path>,
+    pub(crate) uncached: UncachedRegions,
 }
 
 impl File {
@@ -180,7 +184,7 @@ impl File {
 
 fn open_with(opening: Opening, action: &'static str, path: &Path) -> Result<File> {
     let inner = at(action, path, device::open(path, opening))?;
-    Ok(File { inner, path: path.into() })
+    Ok(File { inner, path: path.into(), uncached: UncachedRegions::default() })
 }
 
 /// Opens an existing file for reading.
@@ -311,6 +315,17 @@ pub fn remove(path: &Path) -> Result<()> {
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
         result => at("remove", path, result),
     }
+}
+
+/// Frees about `step_bytes` at the end of a file that is to be removed, unless a reader could
+/// notice that. No start may use a file of this name, also after a power loss.
+pub fn shorten_unused(path: &Path, step_bytes: u64) -> Result<Shortening> {
+    at("truncate", path, device::shorten_unused(path, step_bytes))
+}
+
+/// Returns whether `path` is a symbolic link.
+pub fn is_link(path: &Path) -> bool {
+    device::is_link(path)
 }
 
 /// Creates a directory and its parents. Succeeds if it exists.

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::UNIX_EPOCH;
 
-use kraftig_host::os::{self, CachedRead};
+use kraftig_host::os::{self, CachedRead, Shortening};
 use kraftig_host::task::{serves_requests, wait_for_disk};
 use rustix::buffer::spare_capacity;
 use rustix::fs::{CWD, RenameFlags};
@@ -213,6 +213,14 @@ pub(super) fn exchange(one: &Path, other: &Path) -> io::Result<()> {
 
 pub(super) fn remove(path: &Path) -> io::Result<()> {
     fs::remove_file(path)
+}
+
+pub(super) fn shorten_unused(path: &Path, step_bytes: u64) -> io::Result<Shortening> {
+    os::shorten_unused(path, step_bytes)
+}
+
+pub(super) fn is_link(path: &Path) -> bool {
+    path.is_symlink()
 }
 
 pub(super) fn create_dir(path: &Path) -> io::Result<()> {

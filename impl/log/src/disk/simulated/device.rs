@@ -7,6 +7,8 @@ use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, MutexGuard};
 
+use kraftig_host::os::Shortening;
+
 use super::super::real::{self, Opening};
 use super::directory::Directory;
 use super::file::Content;
@@ -293,6 +295,17 @@ pub(in super::super) fn remove(path: &Path) -> io::Result<()> {
         parent.directory()?.remove(name);
         Ok(())
     })
+}
+
+pub(in super::super) fn shorten_unused(path: &Path, step_bytes: u64) -> io::Result<Shortening> {
+    match disk_of(path) {
+        None => real::shorten_unused(path, step_bytes),
+        Some(_) => Ok(Shortening::Impossible),
+    }
+}
+
+pub(in super::super) fn is_link(path: &Path) -> bool {
+    disk_of(path).is_none() && real::is_link(path)
 }
 
 pub(in super::super) fn create_dir(path: &Path) -> io::Result<()> {

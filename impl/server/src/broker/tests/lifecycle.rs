@@ -35,7 +35,7 @@ async fn a_recreated_topic_is_empty() {
     };
     // t-1 never had a record, and therefore no directory.
     assert_eq!(names().iter().filter(|name| name.ends_with("-delete")).count(), 1, "{:?}", names());
-    let next = node.replicas.removals.remove_due().expect("a time to come");
+    let next = node.replicas.remove_due().expect("a time to come");
     assert!(next > tokio::time::Instant::now(), "file.delete.delay.ms");
     assert_eq!(names().iter().filter(|name| name.ends_with("-delete")).count(), 1);
 }

@@ -94,7 +94,7 @@ async fn a_new_replica_waits_for_the_deletion_of_the_old_one() {
         });
         assert_eq!(outcome(&setup.node.produce("u", batch(1)).await), (0, 0, 0));
         setup.is_created_after_the_rename().await;
-        setup.node.replicas.removals.remove_due();
+        setup.node.replicas.remove_due();
         assert_eq!([setup.names(0), setup.names(1)], left);
     }
 }
@@ -104,7 +104,7 @@ async fn a_new_replica_waits_until_a_stray_one_is_set_aside() {
     let mut setup = Setup::new("stray").await;
     setup.start(in_directory(2, 1));
     setup.is_created_after_the_rename().await;
-    setup.node.replicas.removals.remove_due();
+    setup.node.replicas.remove_due();
     assert_eq!([setup.names(0), setup.names(1)], [["t-0-stray"], ["t-0"]]);
 }
 

@@ -22,6 +22,8 @@ const RESERVE_BYTES: u64 = 1 << 20;
 const MAX_BUDGET: u64 = 4 << 20;
 /// The bytes for appends with which a full disk has space again, or an eighth of a small one.
 const RETURN_BYTES: u64 = 16 << 20;
+/// With less free space, deleted files are removed at once. It is twice the largest segment.
+const SCARCE_BYTES: u64 = 4 << 30;
 /// About the default of `message.max.bytes`.
 const LARGE_BATCH_BYTES: u64 = 1 << 20;
 /// The number of refreshes for which a quota counts as exceeded. No file system tells what is left.
@@ -78,6 +80,11 @@ impl Space {
     /// Whether an append has failed for lack of space, and there has not been enough since.
     pub(in crate::storage) fn is_full(&self) -> bool {
         self.full_for.load(Ordering::Relaxed) > 0
+    }
+
+    /// Whether appends or a compaction may soon need the space of deleted files. Blocks.
+    pub(in crate::storage) fn is_scarce(&self) -> bool {
+        self.is_full() || !disk::room(&self.path).is_ok_and(|free| free >= SCARCE_BYTES)
     }
 
     /// Whether a large batch does not fit, or a quota counts as exceeded. Blocks.

@@ -71,7 +71,7 @@ impl ReplicaManager {
             }
             let delay = Duration::from_millis(partition.config().file_delete_delay_ms);
             match partition.take_log().map(Log::delete) {
-                Some(Ok(Some(path))) => self.removals.add(path, delay),
+                Some(Ok(Some(path))) => self.cluster.removals.add(path, delay),
                 Some(Err(e)) => {
                     partition.directory.fail(&e);
                     partition.directory.rename_later(partition.path(), Mark::Delete);

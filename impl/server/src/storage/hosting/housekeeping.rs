@@ -61,7 +61,7 @@ enum Job {
     Flush,
     Checkpoint(Kind),
     RemoveDeleted,
-    /// Looks for disk space, and retries the creation of partitions.
+    /// Closes idle segments, looks for disk space, and retries the creation of partitions.
     Make,
 }
 
@@ -141,6 +141,14 @@ impl ReplicaManager {
         }
     }
 
+    /// Continues to remove deleted files. Returns the time at which to call it again. Blocks.
+    pub(crate) fn remove_due(&self) -> Option<Instant> {
+        // The log directories share the queue, so a full one must not wait behind the others.
+        let is_scarce =
+            || self.directories.iter().any(|it| !it.is_offline() && it.space.is_scarce());
+        self.cluster.removals.remove_due(Instant::now(), &is_scarce)
+    }
+
     /// Runs `work` like a periodic job: a shutdown waits for it, and it does not run after one.
     pub(crate) fn while_serving<T>(&self, work: impl FnOnce() -> T) -> Option<T> {
         let serving = lock(&self.serving);
@@ -179,9 +187,10 @@ impl ReplicaManager {
                 }
             }
             Job::Checkpoint(kind) => self.checkpoint(kind),
-            Job::RemoveDeleted => return self.removals.remove_due(),
+            Job::RemoveDeleted => return self.remove_due(),
             Job::Make => {
                 drop(serving);
+                self.cluster.open_segments.close_idle();
                 self.directories.refresh_space();
                 self.retry_creation();
             }
@@ -193,7 +202,8 @@ impl ReplicaManager {
 async fn run_housekeeping(manager: Weak<ReplicaManager>, mut jobs: Vec<Due>) {
     loop {
         let running = manager.upgrade().filter(|manager| !manager.closed.load(Ordering::Acquire));
-        let Some(more_deleted) = running.map(|manager| manager.removals.more.clone()) else {
+        let Some(more_deleted) = running.map(|manager| manager.cluster.removals.more.clone())
+        else {
             return;
         };
         let Some(next) = jobs.iter_mut().min_by_key(|due| due.at) else {

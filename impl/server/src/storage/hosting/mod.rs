@@ -35,7 +35,7 @@ use kraftig_wire::ErrorCode;
 use tokio::sync::futures::Notified;
 
 use crate::config::Config;
-use crate::storage::directories::{Directories, LogDir, LogDirectory, Removals};
+use crate::storage::directories::{Directories, LogDir, LogDirectory};
 use crate::storage::partition::{self, Partition};
 use crate::storage::shared::{Cluster, Key, TopicConfig, Traffic};
 use crate::storage::upkeep::Partitions;
@@ -64,7 +64,6 @@ pub struct ReplicaManager {
     /// Whether the manager is closed or about to close. No partition is opened, created or deleted
     /// after that.
     pub(crate) closed: AtomicBool,
-    pub(crate) removals: Removals,
     /// Whether the partitions are those of the metadata: true from the first image until the
     /// shutdown. Housekeeping holds the lock while it works, so that the shutdown does not overlap
     /// with it.
@@ -135,7 +134,6 @@ impl ReplicaManager {
             uncreated: Mutex::default(),
             making: Mutex::default(),
             closed: AtomicBool::new(false),
-            removals: Removals::default(),
             serving: Mutex::new(false),
             moves: Moves::default(),
             intervals: Intervals::new(config),

@@ -78,7 +78,7 @@ impl ReplicaManager {
                 directory.set_in_doubt(false);
             }
             for path in contents.deleted {
-                self.removals.add(path, Duration::ZERO);
+                self.cluster.removals.add(path, Duration::ZERO);
             }
             all.push(FoundIn { replicas, futures: contents.futures });
             self.add_strays(directory, contents.strays);

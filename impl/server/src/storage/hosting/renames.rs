@@ -50,7 +50,7 @@ impl ReplicaManager {
         tracing::info!("Renamed {} to {}", path.display(), renamed.display());
         if mark == Mark::Delete {
             // Without `file.delete.delay.ms`, because the disk needs the space.
-            self.removals.add(renamed, Duration::ZERO);
+            self.cluster.removals.add(renamed, Duration::ZERO);
         }
         Ok(())
     }

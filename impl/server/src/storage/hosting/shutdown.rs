@@ -32,7 +32,7 @@ impl ReplicaManager {
         self.close_moves();
         self.close_containment();
         // Wakes the housekeeping, so that it ends.
-        self.removals.more.notify_one();
+        self.cluster.removals.more.notify_one();
         let mut serving = lock(&self.serving);
         let served = std::mem::replace(&mut *serving, false);
         for directory in self.directories() {

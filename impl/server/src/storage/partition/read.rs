@@ -113,6 +113,9 @@ impl Partition {
                 work.search = work.search.map(FetchSearch::run);
                 continue;
             };
+            if let Some(slice) = &readable.slice {
+                self.cluster.open_segments.keep(slice);
+            }
             if let Some(excerpt) = work.excerpt.take() {
                 if let slice @ Some(_) = self.verify_excerpt(offset, excerpt) {
                     return Ok(Readable { slice, ..readable });

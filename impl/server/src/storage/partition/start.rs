@@ -1,6 +1,9 @@
 //! The log start offset: retention and `DeleteRecords`.
 
+use std::path::Path;
+
 use kraftig_host::task::wait_for_disk;
+use kraftig_log::disk::DiskError;
 use kraftig_log::{Log, ManifestWrite};
 use kraftig_spec::partition::Role;
 use kraftig_spec::types::Offset;
@@ -93,9 +96,14 @@ impl Partition {
     /// Deletes the files of removed segments. Runs without the lock, because large files take long.
     pub(crate) fn remove_deleted(&self) {
         let deleted = self.with_log(|log, _| log.take_deleted()).unwrap_or_default();
-        if let Err(error) = kraftig_log::remove_deleted(&deleted) {
+        if let Err(error) = kraftig_log::remove_deleted_with(&deleted, &|it| self.remove_file(it)) {
             self.disk_failed(&error);
         }
+    }
+
+    /// Removes a file of a deleted segment, or schedules that. Blocks.
+    pub(in crate::storage) fn remove_file(&self, path: &Path) -> Result<(), DiskError> {
+        self.cluster.removals.remove_file(path, &|| self.directory.space.is_scarce())
     }
 
     /// Raises the log start offset of a follower to that of the leader in `leader_epoch`. The

@@ -14,6 +14,7 @@ use tokio::sync::Notify;
 use super::assignments::Assignments;
 use super::catalogs::Catalogs;
 use super::damage::Damages;
+use super::open_segments::OpenSegments;
 use super::remote_reads::RemoteReads;
 use super::shared_replicas::SharedReplicas;
 use super::throttle::Throttles;
@@ -21,6 +22,7 @@ use super::tracer::Tracer;
 use super::traffic::IsrChanges;
 use super::verifier::Verifier;
 use crate::config::Config;
+use crate::storage::directories::Removals;
 
 /// A partition, identified by topic id and index.
 pub(crate) type Key = (TopicId, i32);
@@ -62,6 +64,8 @@ pub(in crate::storage) struct Cluster {
     pub(in crate::storage) assignments: Assignments,
     pub(in crate::storage) damages: Damages,
     pub(in crate::storage) verifier: Verifier,
+    pub(in crate::storage) removals: Removals,
+    pub(in crate::storage) open_segments: OpenSegments,
     /// The replicas of tiered topics. Like the next two, it is locked after a partition.
     pub(in crate::storage) tiered: Mutex<BTreeSet<Key>>,
     pub(in crate::storage) catalogs: Catalogs,
@@ -91,6 +95,8 @@ impl Cluster {
             assignments: Assignments::default(),
             damages: Damages::default(),
             verifier: Verifier::default(),
+            removals: Removals::default(),
+            open_segments: OpenSegments::default(),
             tiered: Mutex::default(),
             catalogs: Catalogs::default(),
             remote_reads: RemoteReads::default(),

@@ -4,6 +4,7 @@ mod assignments;
 mod catalogs;
 mod cluster;
 mod damage;
+mod open_segments;
 mod remote_reads;
 mod shared_replicas;
 mod throttle;

@@ -384,7 +384,8 @@ impl Cleaner {
             let replaced = partition.replace_segments(new)?.ok_or(CompactionError::Ended)?;
             brake.ends.let_others_run().await;
             let settle = || partition.with_log(|log, _| log.settle()).transpose();
-            if let Err(error) = replaced.finish().and_then(|()| settle()) {
+            let finished = replaced.finish_with(&|path| partition.remove_file(path));
+            if let Err(error) = finished.and_then(|()| settle()) {
                 // The new segment is already visible to readers. If only disk space was lacking,
                 // the log completes the replacement later.
                 partition.directory.fail(&error);

@@ -275,7 +275,7 @@ impl ReplicaManager {
             lock(&self.moves.doubts).extend(both.map(|id| (partition.key(), id)));
         }
         match copy.filter(|_| effects.discards_copy).map(LogCopy::discard) {
-            Some(Ok(path)) => self.removals.add(path, Duration::ZERO),
+            Some(Ok(path)) => self.cluster.removals.add(path, Duration::ZERO),
             Some(Err(error)) if !error.is_not_found() => target.fail(&error),
             Some(Err(_)) | None => {}
         }

@@ -108,7 +108,7 @@ impl ReplicaManager {
             return;
         }
         let removed = if has_source || Log::check_no_records(path).is_ok() {
-            copy::discard(path, name).map(|path| self.removals.add(path, Duration::ZERO))
+            copy::discard(path, name).map(|path| self.cluster.removals.add(path, Duration::ZERO))
         } else {
             copy::set_aside(path, name).map(|aside| {
                 tracing::warn!(

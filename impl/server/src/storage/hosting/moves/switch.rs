@@ -89,7 +89,7 @@ impl ReplicaManager {
                     target.awaited.fetch_sub(usize::from(one.is_reported), Ordering::AcqRel);
                     let delay = Duration::from_millis(one.partition.config().file_delete_delay_ms);
                     if let Some(path) = old {
-                        self.removals.add(path, delay);
+                        self.cluster.removals.add(path, delay);
                     }
                     moved.insert(one.partition.name());
                     steps[index] = Step::Moved;
