@@ -55,8 +55,9 @@
 //! # Layout
 //!
 //! A protocol's folder has `step` in `step.rs`, its inputs and outputs in `event.rs`, and its state
-//! in `state.rs`. [`authorizer`], [`cleanup`], [`connection`], [`moves`], [`producer`], [`quota`],
-//! [`repair`], [`telemetry`] and [`tiering`] have a function for each decision instead of a step.
+//! in `state.rs`. [`authorizer`], [`cleanup`], [`connection`], [`fetch_session`], [`moves`],
+//! [`producer`], [`quota`], [`repair`], [`telemetry`] and [`tiering`] have a function for each
+//! decision instead of a step.
 //!
 //! # Compatibility
 //!
@@ -88,6 +89,7 @@ pub mod collect;
 pub mod connection;
 pub mod controller;
 pub mod coordinator;
+pub mod fetch_session;
 pub mod group;
 #[doc(hidden)]
 pub mod java;
