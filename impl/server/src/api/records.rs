@@ -49,9 +49,7 @@ pub(super) async fn fetch(mut call: Call<'_>) -> Result<Option<Answer>, RequestE
         fetch::handle(replicas, sessions, leaders, call.version, request, unreadable).await;
     if usage.is_some_and(|usage| !usage.may_receive(record_bytes(&response, &slices))) {
         // The session does not know that its response is discarded, so it ends.
-        let session_id = response.session_id;
-        let end = FetchRequest { session_id, session_epoch: -1, ..FetchRequest::default() };
-        let _ = sessions.context(&end, true, &|_| None);
+        sessions.end(response.session_id);
         return Ok(Some(call.encode::<FetchRequest>(FetchResponse::default())?.into()));
     }
     call.count_errors::<FetchRequest>(&response);

@@ -21,7 +21,7 @@ use crate::broker::{Broker, observe};
 use crate::controller::handlers::alter_partition;
 use crate::controller::{ControllerHandle, ControllerRequest};
 use crate::net::client::{ClientError, Connection};
-use crate::storage::{Key, Partition};
+use crate::storage::{Key, Partition, ReplicaManager};
 use crate::warnings::warn_occasionally;
 
 /// The first version with the broker epochs of the ISR (KIP-903).
@@ -239,7 +239,12 @@ pub(super) async fn recheck_high_watermark(broker: &Arc<Broker>) {
             continue;
         }
         known = Some(brokers);
-        for_all(broker, Partition::recheck_high_watermark).await;
+        in_background(broker, |replicas| {
+            for partition in replicas.partitions() {
+                partition.recheck_high_watermark();
+            }
+        })
+        .await;
     }
 }
 
@@ -249,13 +254,12 @@ pub(super) async fn drop_lagging(broker: &Arc<Broker>) {
     let interval = Duration::from_millis((most / 2).max(1));
     loop {
         tokio::time::sleep(interval).await;
-        for_all(broker, Partition::drop_lagging).await;
+        in_background(broker, ReplicaManager::drop_lagging).await;
     }
 }
 
-async fn for_all(broker: &Broker, work: fn(&Partition)) {
+async fn in_background(broker: &Broker, work: fn(&ReplicaManager)) {
     let replicas = broker.replicas.clone();
-    let work = move || replicas.partitions().iter().for_each(|partition| work(partition));
     // An error is a panic, which has been logged.
-    let _ = spawn_blocking(work).await;
+    let _ = spawn_blocking(move || work(&replicas)).await;
 }

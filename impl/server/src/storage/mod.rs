@@ -19,7 +19,7 @@ pub(crate) use partition::observe::describe_batches;
 pub(crate) use partition::validate::{MAX_DECOMPRESSED, Prepared, Refusal, prepare};
 pub(crate) use partition::{
     Aborts, Appended, Commit, Extent, FetchPosition, Figures, Located, Next, Offered, Partition,
-    Readable, ReplicaFetch, Source, Taken, Visible, Waiter, Wanted, flush,
+    Readable, ReplicaFetch, SessionLink, Source, Taken, Visible, Waiter, Wanted, flush,
 };
 pub(crate) use shared::{
     COUNTS, Count, Download, Key, Prefix, RemoteJob, RemotePartition, RemoteReads, Search, Window,

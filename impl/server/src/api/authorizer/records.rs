@@ -105,16 +105,10 @@ impl Access<'_> {
         topics: &mut dyn Iterator<Item = &Arc<str>>,
         is_follower: bool,
     ) -> HashSet<Arc<str>> {
-        let may_replicate = is_follower && self.cluster(ClusterAction).is_ok();
-        let mut unreadable = HashSet::default();
-        for topic in topics {
-            let may_read =
-                if is_follower { may_replicate } else { self.topic(Read, topic).is_ok() };
-            if !may_read {
-                unreadable.insert(topic.clone());
-            }
+        if is_follower && self.cluster(ClusterAction).is_ok() {
+            return HashSet::default();
         }
-        unreadable
+        topics.filter(|topic| is_follower || self.topic(Read, topic).is_err()).cloned().collect()
     }
 }
 

@@ -65,6 +65,10 @@ impl<T> Cache<T> {
         self.sessions.get(&id).map(|kept| &kept.session)
     }
 
+    pub(super) fn all(&self) -> impl Iterator<Item = &T> {
+        self.sessions.values().map(|kept| &kept.session)
+    }
+
     /// Adds a session under the first unused one of `ids`, and evicts others if necessary. `None`
     /// if all others take precedence.
     pub(super) fn insert(
@@ -114,8 +118,8 @@ impl<T> Cache<T> {
         fits
     }
 
-    pub(super) fn remove(&mut self, id: i32) {
-        self.take(id);
+    pub(super) fn remove(&mut self, id: i32) -> Option<T> {
+        self.take(id).map(|kept| kept.session)
     }
 
     fn put(&mut self, id: i32, kept: Kept<T>) {

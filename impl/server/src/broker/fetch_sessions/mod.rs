@@ -3,6 +3,7 @@
 
 mod cache;
 mod session;
+mod watch;
 
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -14,9 +15,10 @@ use kraftig_wire::messages::fetch_request::FetchRequest;
 
 use cache::Cache;
 pub(crate) use session::{CachedPartition, Names, Offsets, Session, Topic};
+pub(crate) use watch::{Conditions, Watch};
 
 /// Maximum number of partitions and topics in all sessions: a thousand sessions with 10,000 each.
-/// They use up to 440 MB.
+/// With their subscriptions, they use up to 1 GB.
 const MAX_PARTITIONS: usize = 10_000_000;
 
 /// The session epoch of a request with all partitions that starts a session.
@@ -28,13 +30,20 @@ const FINAL_EPOCH: i32 = -1;
 pub struct FetchSessions {
     started: Instant,
     /// Held only briefly. No session is locked meanwhile.
-    cache: Mutex<Cache<Arc<Mutex<Session>>>>,
+    cache: Mutex<Cache<Arc<Mutex<State>>>>,
+}
+
+/// The state of a session.
+#[derive(Debug)]
+pub(crate) struct State {
+    pub(crate) session: Session,
+    pub(crate) watch: Watch,
 }
 
 /// The session of a request.
 #[derive(Debug)]
 pub(crate) struct Context {
-    session: Arc<Mutex<Session>>,
+    state: Arc<Mutex<State>>,
     kind: Kind,
 }
 
@@ -61,34 +70,38 @@ impl FetchSessions {
         request: &FetchRequest,
         by_id: bool,
         names: Names<'_>,
+        conditions: Conditions,
     ) -> Result<Context, ErrorCode> {
         let (id, epoch) = (request.session_id, request.session_epoch);
         let stand_alone = |kind| {
             let session = Session::new(by_id, &request.topics, names);
-            Context { session: Arc::new(Mutex::new(session)), kind }
+            let watch = Watch::new(session.places(), conditions);
+            Context { state: Arc::new(Mutex::new(State { session, watch })), kind }
         };
         if epoch == INITIAL_EPOCH || epoch == FINAL_EPOCH {
             if id != 0 {
-                lock(&self.cache).remove(id);
+                self.end(id);
             }
             let kind = if epoch == INITIAL_EPOCH { Kind::Full } else { Kind::Sessionless };
             return Ok(stand_alone(kind));
         }
         let kept = lock(&self.cache).get(id).cloned();
-        let session = kept.ok_or(ErrorCode::FETCH_SESSION_ID_NOT_FOUND)?;
+        let state = kept.ok_or(ErrorCode::FETCH_SESSION_ID_NOT_FOUND)?;
         let (size, next_epoch) = {
-            let mut session = lock(&session);
-            session.resume(epoch, by_id, &request.topics, &request.forgotten_topics_data, names)?;
+            let State { session, watch } = &mut *lock(&state);
+            let forgotten = &request.forgotten_topics_data;
+            let update = session.resume(epoch, by_id, &request.topics, forgotten, names)?;
+            watch.resume(update, session.places());
             (session.size(), session.epoch())
         };
         if size.partitions == 0 {
-            lock(&self.cache).remove(id);
+            self.end(id);
             return Ok(stand_alone(Kind::Sessionless));
         }
         if !lock(&self.cache).touch(id, size, self.now()) {
             return Err(ErrorCode::FETCH_SESSION_ID_NOT_FOUND);
         }
-        Ok(Context { session, kind: Kind::Incremental { id, next_epoch } })
+        Ok(Context { state, kind: Kind::Incremental { id, next_epoch } })
     }
 
     /// Returns the session id for the response, or 0.
@@ -97,13 +110,28 @@ impl FetchSessions {
             Kind::Sessionless => 0,
             Kind::Incremental { id, .. } => id,
             Kind::Full => {
-                let size = context.lock().size();
-                let session = context.session.clone();
+                let size = context.lock().session.size();
+                let session = context.state.clone();
                 let now = self.now();
                 let kept =
                     lock(&self.cache).insert(session, size, of_replica, now, random_numbers());
                 kept.unwrap_or(0)
             }
+        }
+    }
+
+    /// Ends a session.
+    pub(crate) fn end(&self, id: i32) {
+        // It unsubscribes from its partitions after the cache is unlocked.
+        let _ended = lock(&self.cache).remove(id);
+    }
+
+    /// Brings the metrics of the idle partitions up to date, except for sessions that are locked:
+    /// they may wait for a disk.
+    pub(crate) fn count_skipped(&self) {
+        let all: Vec<_> = lock(&self.cache).all().cloned().collect();
+        for mut state in all.iter().filter_map(|state| state.try_lock().ok()) {
+            state.watch.count_skipped();
         }
     }
 
@@ -114,8 +142,8 @@ impl FetchSessions {
 
 impl Context {
     /// Locks the session. Must not be held while a fetch waits.
-    pub(crate) fn lock(&self) -> MutexGuard<'_, Session> {
-        lock(&self.session)
+    pub(crate) fn lock(&self) -> MutexGuard<'_, State> {
+        lock(&self.state)
     }
 
     /// Whether the response contains only changes.

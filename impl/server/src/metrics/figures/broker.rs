@@ -204,6 +204,7 @@ fn traffic(observed: &Observed, partitions: &[Arc<Partition>], page: &mut Page<'
     for topic in &names {
         topics.insert(topic, [0; COUNTS]);
     }
+    observed.services.broker.fetch_sessions.count_skipped();
     let mut all = replicas.past_traffic.counts();
     for partition in partitions {
         let topic = topics.entry(&partition.topic).or_default();

@@ -132,6 +132,7 @@ impl Fetcher {
     pub(super) fn exclude(&mut self, key: Key) {
         let Some(followed) = self.partitions.get_mut(&key) else { return };
         followed.wanted = None;
+        self.to_list.insert(key);
         if let Some(requested) = &mut followed.requested {
             // The leader may have ignored the log start offset, which its session does not store.
             // The next request therefore lists the partition, even if it is included again by then.

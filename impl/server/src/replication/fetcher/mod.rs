@@ -75,6 +75,8 @@ pub(super) struct Fetcher {
     to_add: BTreeMap<Key, (Arc<Partition>, bool)>,
     /// Partitions whose fetch position may have changed.
     changed: BTreeSet<Key>,
+    /// Partitions whose wanted position may differ from that in the leader's session.
+    to_list: BTreeSet<Key>,
     /// Failed partitions, by the time of their retry.
     paused: BTreeSet<(Instant, Key)>,
     /// Pending changes of log start offsets.
@@ -126,6 +128,7 @@ impl Fetcher {
             partitions: BTreeMap::new(),
             to_add: BTreeMap::new(),
             changed: BTreeSet::new(),
+            to_list: BTreeSet::new(),
             paused: BTreeSet::new(),
             session: Session::default(),
             connection: None,
@@ -189,6 +192,7 @@ impl Fetcher {
     /// Starts a new fetch session.
     fn restart(&mut self) {
         self.session.restart();
+        self.to_list.clear();
         self.partitions.values_mut().for_each(|followed| followed.requested = None);
     }
 
@@ -271,6 +275,7 @@ impl Fetcher {
             }
             let Some(followed) = self.partitions.get_mut(&key) else { continue };
             followed.wanted = None;
+            self.to_list.insert(key);
             let is_own = self.lanes.of(key) == self.lane;
             let next =
                 if is_own { followed.partition.next_fetch(self.leader) } else { Next::Nothing };

@@ -25,7 +25,11 @@ impl Fetcher {
         let is_full = self.session.is_full();
         let mut topics: Vec<FetchTopic> = Vec::new();
         let mut forgotten: Vec<ForgottenTopic> = Vec::new();
-        for ((topic_id, index), followed) in &mut self.partitions {
+        if is_full {
+            self.to_list = self.partitions.keys().copied().collect();
+        }
+        for key @ (topic_id, index) in std::mem::take(&mut self.to_list) {
+            let Some(followed) = self.partitions.get_mut(&key) else { continue };
             if followed.wanted == followed.requested && !is_full {
                 continue;
             }
@@ -42,7 +46,7 @@ impl Fetcher {
                     }
                     let partitions = &mut topics.last_mut().expect("it has the topic").partitions;
                     partitions.push(FetchPartition {
-                        partition: *index,
+                        partition: index,
                         current_leader_epoch: position.leader_epoch,
                         fetch_offset: position.offset,
                         last_fetched_epoch: position.last_epoch,
@@ -58,7 +62,7 @@ impl Fetcher {
                         let partitions = Vec::new();
                         forgotten.push(ForgottenTopic { topic: name, topic_id: id, partitions });
                     }
-                    forgotten.last_mut().expect("it has the topic").partitions.push(*index);
+                    forgotten.last_mut().expect("it has the topic").partitions.push(index);
                 }
             }
             followed.requested = followed.wanted;

@@ -66,6 +66,25 @@ impl ReplicaManager {
         self.cluster.has_news()
     }
 
+    /// Whether a consumer in `rack` should read from another broker than this one.
+    pub(crate) fn redirects(&self, rack: &str) -> bool {
+        self.cluster.redirects(rack)
+    }
+
+    /// Requests the removal of lagging followers from the ISRs. Blocks.
+    pub(crate) fn drop_lagging(&self) {
+        let keys = std::mem::take(&mut *lock(&self.cluster.to_check_for_lag));
+        // A new replica leads before it can be found.
+        let is_making = self.making.try_lock().is_err();
+        for key in keys {
+            match self.hosted(key.0, key.1) {
+                Some(partition) => partition.drop_lagging(),
+                None if is_making => lock(&self.cluster.to_check_for_lag).push(key),
+                None => {}
+            }
+        }
+    }
+
     /// Waits for partitions whose ISR has to change, and returns them.
     pub(crate) async fn next_to_alter(&self) -> Vec<Arc<Partition>> {
         self.hosted_partitions(self.cluster.to_alter.next().await)

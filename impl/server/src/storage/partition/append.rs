@@ -2,6 +2,7 @@
 
 use kraftig_log::{LogError, produced};
 use kraftig_mutable::mutable;
+use kraftig_spec::fetch_session::Change;
 use kraftig_spec::partition::{Acks, Log as _, NotWritable};
 use kraftig_spec::producer::{self, Guard, Marker, Origin, Turn};
 use kraftig_spec::types::{Epoch, Offset};
@@ -210,7 +211,7 @@ impl Partition {
         };
         state.last_write_failed = matches!(outcome, Err(LogError::Disk(_)));
         if end_offset > base_offset {
-            self.notify_of_append();
+            self.notify(Change::Append);
         }
 
         let rolled = outcome.as_ref().is_ok_and(|appended| appended.rolled);

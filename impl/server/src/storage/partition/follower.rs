@@ -1,11 +1,14 @@
 //! What a leader stores about the fetches of a follower.
 
+use std::sync::Arc;
+
+use kraftig_spec::fetch_session::{seen_while_idle, stays_idle};
 use kraftig_spec::partition::Replica;
 use kraftig_spec::partition::lag::Seen;
 use kraftig_spec::repair::Repeats;
 use kraftig_spec::types::{NodeId, Offset};
 
-use super::Partition;
+use super::{Partition, SessionLink};
 use crate::storage::shared::Cluster;
 
 /// Stands for an unknown broker epoch or log start offset.
@@ -18,6 +21,8 @@ pub(super) struct Follower {
     /// The broker epoch of the process that fetched.
     pub(super) epoch: i64,
     progress: PackedProgress,
+    /// The session whose fetches count as caught up, although they do not read this partition.
+    idle_in: Option<Arc<SessionLink>>,
 }
 
 /// The offsets and times of a follower's fetches.
@@ -46,7 +51,8 @@ impl Progress {
 impl Follower {
     /// Returns a follower that has not fetched, and counts as caught up at `since_ms`.
     pub(super) fn new(id: NodeId, since_ms: i64) -> Self {
-        Self { id, epoch: UNKNOWN, progress: PackedProgress::NotFetched { since_ms } }
+        let progress = PackedProgress::NotFetched { since_ms };
+        Self { id, epoch: UNKNOWN, progress, idle_in: None }
     }
 
     /// Returns the in-sync replicas that a new leader has to wait for.
@@ -60,6 +66,31 @@ impl Follower {
     }
 
     pub(super) fn progress(&self) -> Progress {
+        let stored = self.stored_progress();
+        let Some(session) = &self.idle_in else { return stored };
+        Progress { seen: seen_while_idle(stored.seen, session.fetched_at_ms()), ..stored }
+    }
+
+    /// Lets the fetches of a session count. Returns `false` if those of another one do.
+    pub(super) fn begin_idling(&mut self, session: &Arc<SessionLink>) -> bool {
+        Arc::ptr_eq(self.idle_in.get_or_insert_with(|| session.clone()), session)
+    }
+
+    /// Stores the time of the last fetch of an idle follower. Returns its session.
+    pub(super) fn end_idling(&mut self) -> Option<Arc<SessionLink>> {
+        self.idle_in.as_ref()?;
+        self.set_progress(self.progress());
+        self.idle_in.take()
+    }
+
+    /// Ends the idling if the leader's log has grown.
+    pub(super) fn note_leader_end(&mut self, leader_end: Offset) {
+        if self.idle_in.is_some() && !stays_idle(self.stored_progress().seen, leader_end) {
+            self.end_idling();
+        }
+    }
+
+    fn stored_progress(&self) -> Progress {
         match self.progress {
             PackedProgress::NotFetched { since_ms } => {
                 Progress { seen: Seen::nothing(since_ms), log_start: UNKNOWN }
@@ -111,7 +142,7 @@ mod tests {
 
     #[test]
     fn the_progress_is_exact_and_allocated_with_the_first_record() {
-        assert!(size_of::<Follower>() <= 32);
+        assert!(size_of::<Follower>() <= 40);
         let mut follower = Follower::new(NodeId(2), 5);
         let mut seen = Seen::nothing(5);
         assert_eq!(follower.progress(), Progress { seen, log_start: UNKNOWN });

@@ -197,6 +197,8 @@ impl State {
                     let _ = deletion.map(|deletion| execute(log, deletion));
                 }
                 self.decide(partition, Event::NotAppended);
+                // The high watermark may have advanced nevertheless.
+                partition.wake();
                 partition.notice_if_full(self, &error);
                 let error = partition.failed(error);
                 partition.notice_changes(self);

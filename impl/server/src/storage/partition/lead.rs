@@ -1,8 +1,12 @@
 //! The leader's part of replication: it serves the fetches of followers and requests changes of the
 //! ISR.
 
+use std::sync::Arc;
+
+use kraftig_host::sync::lock;
 use kraftig_mutable::mutable;
 use kraftig_spec::cleanup::has_deleted;
+use kraftig_spec::fetch_session::{follower_may_idle, needs_lag_check};
 use kraftig_spec::partition::{
     AlterFailure, Altered, Answer, Effect, EpochEnd, Event, Fetch, FetchError, IsrRequest,
 };
@@ -11,7 +15,7 @@ use kraftig_wire::ErrorCode;
 
 use super::damage::is_in_hole;
 use super::follower::{Follower, Progress, UNKNOWN};
-use super::{LazyLog, Partition, State};
+use super::{LazyLog, Partition, SessionLink, State};
 
 /// A fetch of a follower.
 #[derive(Clone, Copy, Debug)]
@@ -41,6 +45,10 @@ impl Partition {
             guard = self.lock();
         }
         let state = &mut *guard;
+        if let Some(session) = state.known_follower(fetch.from).and_then(Follower::end_idling) {
+            // This may be a late fetch of another session, whose offset has to be corrected.
+            self.wake_session(&session);
+        }
         state.check_epoch_is_known(fetch.last_epoch)?;
         let leader_end = Offset(self.lazy_log(&mut state.log)?.end_offset());
         let end = Offset(fetch.offset);
@@ -87,6 +95,18 @@ impl Partition {
         Ok(None)
     }
 
+    /// Returns whether the session of a follower may skip this partition until it changes. Its
+    /// fetches then count as caught up.
+    pub(crate) fn lets_idle(&self, id: NodeId, session: &Arc<SessionLink>) -> bool {
+        let mut state = self.lock();
+        let Some(end) = state.log.as_ref().map(LazyLog::end_offset) else { return false };
+        let is_in_sync = state.replica.known().isr.contains(&id);
+        state.known_follower(id).is_some_and(|follower| {
+            follower_may_idle(follower.progress().seen, is_in_sync, Offset(end))
+                && follower.begin_idling(session)
+        })
+    }
+
     /// Fails unless the batches around the end of a leader epoch are verified and intact. A
     /// follower truncates its log there, and the file of the leader epochs has no checksum.
     pub(super) fn check_epoch_end(&self, end: i64) -> Result<(), ErrorCode> {
@@ -106,8 +126,7 @@ impl Partition {
     /// to request them, their checksum is probably wrong.
     pub(crate) fn sent_again(&self, follower: NodeId, offset: i64) {
         let mut state = self.lock();
-        let follower = state.followers.iter_mut().find(|one| one.id == follower);
-        if follower.is_some_and(|one| one.sent(Offset(offset))) {
+        if state.known_follower(follower).is_some_and(|one| one.sent(Offset(offset))) {
             self.suspect(offset);
         }
     }
@@ -119,19 +138,23 @@ impl Partition {
         self.notify_deletions();
     }
 
-    /// Requests an ISR without the lagging replicas.
+    /// Requests an ISR without the lagging replicas. This is the check that a step schedules.
     pub(crate) fn drop_lagging(&self) {
         self.recheck_high_watermark();
         let mut guard = self.lock();
         let state = &mut *guard;
+        state.awaits_lag_check = false;
         let Some(log) = state.log.as_ref().filter(|_| state.replica.is_leader()) else { return };
         let (end, now) = (Offset(log.end_offset()), self.cluster.clock());
         let (me, max_lag_ms) = (state.replica.id(), self.cluster.max_lag_ms);
-        let isr = state.replica.known().isr.clone();
-        let lags = |id: &NodeId| {
-            *id != me && !state.follower(*id).progress().seen.keeps_up(end, now, max_lag_ms)
-        };
-        let lagging: Vec<_> = isr.into_iter().filter(lags).collect();
+        let others = state.replica.known().isr.clone().into_iter().filter(|id| *id != me);
+        let in_sync: Vec<_> = others.map(|id| (id, state.follower(id).progress().seen)).collect();
+        let high_watermark = state.replica.high_watermark();
+        if needs_lag_check(in_sync.iter().map(|(_, seen)| *seen), high_watermark, end) {
+            state.schedule_lag_check(self);
+        }
+        let lagging = in_sync.iter().filter(|(_, seen)| !seen.keeps_up(end, now, max_lag_ms));
+        let lagging: Vec<_> = lagging.map(|(id, _)| *id).collect();
         if !lagging.is_empty() {
             state.step(self, Event::Drop(lagging));
             self.request_isr_change(state);
@@ -169,6 +192,8 @@ impl Partition {
         let isr = &state.replica.known().isr;
         let has_changed = *isr != before;
         if has_changed {
+            // An idle follower may have to join the ISR again.
+            self.wake();
             tracing::debug!(
                 "{}-{}: the in-sync replicas are {isr:?}, previously {before:?}",
                 self.topic,
@@ -208,6 +233,17 @@ impl Partition {
 }
 
 impl State {
+    /// Includes a leader with followers in the next periodic check of their lag.
+    pub(super) fn schedule_lag_check(&mut self, partition: &Partition) {
+        if !self.awaits_lag_check
+            && self.replica.is_leader()
+            && self.replica.known().replicas.len() > 1
+        {
+            self.awaits_lag_check = true;
+            lock(&partition.cluster.to_check_for_lag).push(partition.key());
+        }
+    }
+
     /// Fails on a tiered leader that has lost this epoch, until its catalog has restored it.
     pub(super) fn check_epoch_is_known(&self, epoch: i32) -> Result<(), ErrorCode> {
         let log = self.log.as_ref().and_then(LazyLog::lineage);
@@ -236,6 +272,10 @@ impl State {
             self.followers.len() - 1
         });
         &mut self.followers[index]
+    }
+
+    fn known_follower(&mut self, id: NodeId) -> Option<&mut Follower> {
+        self.followers.iter_mut().find(|one| one.id == id)
     }
 
     pub(super) fn progress_of(&self, id: NodeId) -> Option<Progress> {

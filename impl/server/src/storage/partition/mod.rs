@@ -40,6 +40,7 @@ use kraftig_log::partition_dir::replica_name;
 use kraftig_log::{Log, LogError, Producer};
 use kraftig_mutable::mutable;
 use kraftig_spec::controller::{self, Topic};
+use kraftig_spec::fetch_session::Change;
 use kraftig_spec::partition::{self, Effect, Event, Known, NotWritable, Replica, Role};
 use kraftig_spec::types::{Epoch, NodeId, Offset, TopicId};
 use kraftig_wire::ErrorCode;
@@ -68,8 +69,8 @@ pub(crate) use remote::{Aborts, Located};
 use trace::Traced;
 pub(super) use verify::unreadable_segment;
 use view::View;
-pub(crate) use waiters::Waiter;
 use waiters::Waiters;
+pub(crate) use waiters::{SessionLink, Waiter};
 
 /// Number of attempts to acquire a lock before the thread blocks. An append that does not wait for
 /// the disk finishes in this time.
@@ -86,7 +87,7 @@ pub(crate) struct Partition {
     pub(crate) traffic: Traffic,
     last_figures: LastFigures,
     cluster: Arc<Cluster>,
-    /// The waiting fetches. They have their own lock, because a finished fetch removes itself and
+    /// The subscriptions. They have their own lock, because a session that ends removes itself and
     /// must not wait for a disk, as users of the state may.
     waiters: Mutex<Waiters>,
     /// The number of notifications of the waiters. It may wrap around.
@@ -110,6 +111,8 @@ struct State {
     last_write_failed: bool,
     /// Whether the last fetch of a follower had the offset of its previous one, below the log end.
     has_repeated_fetch: bool,
+    /// Whether the next periodic check for lagging followers includes this replica.
+    awaits_lag_check: bool,
     /// Traces the steps of the replica, if enabled.
     traced: Option<Box<Traced>>,
 }
@@ -170,6 +173,7 @@ impl Partition {
             delayed: DelayedProduces::default(),
             last_write_failed: false,
             has_repeated_fetch: false,
+            awaits_lag_check: false,
             traced,
         };
         Self {
@@ -458,6 +462,7 @@ impl State {
     fn step(&mut self, partition: &Partition, event: Event) -> Vec<Effect> {
         let effects = self.decide(partition, event);
         self.apply_effects(partition, &effects);
+        self.schedule_lag_check(partition);
         effects
     }
 
@@ -470,6 +475,9 @@ impl State {
         }
         let view = View::new(log.as_ref(), replica);
         let end = partition::Log::end(&view);
+        for follower in &mut *followers {
+            follower.note_leader_end(end);
+        }
         let joins = |id: NodeId| joins(followers, id, end.0, owner);
         let mut step = |joins: &dyn Fn(NodeId) -> bool, event| {
             let step = |replica: &mut Replica| partition::step(replica, &view, joins, event);
@@ -495,7 +503,7 @@ impl State {
         for effect in effects {
             self.delayed.complete(&self.replica, *effect);
             match effect {
-                Effect::HighWatermark(_) => partition.notify_of_commit(),
+                Effect::HighWatermark(_) => partition.notify(Change::Commit),
                 Effect::Leads => {
                     self.followers = Follower::in_sync(&self.replica, &partition.cluster);
                     if self.replica.known().replicas.len() > 1 {

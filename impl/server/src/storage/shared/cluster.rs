@@ -59,6 +59,8 @@ pub(in crate::storage) struct Cluster {
     pub(in crate::storage) to_alter: Waiting,
     /// Partitions with a new leader or leader epoch to follow.
     pub(in crate::storage) to_follow: Waiting,
+    /// Partitions that this node leads and whose followers may lag, each once.
+    pub(in crate::storage) to_check_for_lag: Mutex<Vec<Key>>,
     pub(in crate::storage) isr_changes: IsrChanges,
     pub(in crate::storage) empty_replicas: SharedReplicas,
     pub(in crate::storage) assignments: Assignments,
@@ -90,6 +92,7 @@ impl Cluster {
             throttles: Throttles::default(),
             to_alter: Waiting::default(),
             to_follow: Waiting::default(),
+            to_check_for_lag: Mutex::default(),
             isr_changes: IsrChanges::default(),
             empty_replicas: SharedReplicas::default(),
             assignments: Assignments::default(),

@@ -102,6 +102,11 @@ impl Traffic {
         }
     }
 
+    /// Counts Fetch requests of a session that have skipped the idle partition.
+    pub(crate) fn skipped(&self, requests: u64) {
+        self.add(Count::FetchRequests, requests);
+    }
+
     /// Adds the counters of another partition.
     pub(in crate::storage) fn add_all(&self, other: &Self) {
         for (index, by) in other.counts().into_iter().enumerate() {

@@ -4,7 +4,6 @@ mod read;
 mod records;
 mod response;
 mod wait;
-mod watch;
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -17,9 +16,8 @@ use kraftig_wire::messages::fetch_response::FetchResponse;
 use crate::broker::fetch_sessions::{Context, FetchSessions};
 use crate::broker::leaders::Leaders;
 use crate::storage::{ReplicaManager, TopicRef};
-use read::{Replica, Scope};
+use read::{Check, Replica, conditions};
 pub(crate) use records::Records;
-use watch::Watch;
 
 /// The first version that identifies topics by id.
 const TOPIC_ID_VERSION: i16 = 13;
@@ -53,15 +51,17 @@ pub async fn handle(
     authorize: impl FnOnce(&mut dyn Iterator<Item = &Arc<str>>, bool) -> Unreadable,
 ) -> Fetched {
     let names = |topic: TopicRef<'_>| replicas.topic_name(topic);
-    let context = match sessions.context(&request, version >= TOPIC_ID_VERSION, &names) {
+    let replica = Replica::of(version, &request);
+    let conditions = conditions(replicas, version, &request, replica.as_ref());
+    let context = match sessions.context(&request, version >= TOPIC_ID_VERSION, &names, conditions)
+    {
         Ok(context) => context,
         Err(error) => {
             return FetchResponse { error_code: error.0, ..FetchResponse::default() }.into();
         }
     };
-    let replica = Replica::of(version, &request);
     let unreadable = {
-        let session = context.lock();
+        let session = &context.lock().session;
         authorize(&mut session.topics().filter_map(|topic| topic.name.as_ref()), replica.is_some())
     };
     let fetch = Fetch {
@@ -77,13 +77,9 @@ pub async fn handle(
     // Created before the first check, so that no change is missed.
     let offline = pin!(replicas.directory_offline());
     let leads_more = pin!(replicas.leads_more());
-    let mut watch = Watch::new(fetch.replica.is_some());
-    let read = fetch.read(&mut watch, Scope::First);
-    let found = if read.due.is_zero() {
-        read.found
-    } else {
-        fetch.wait(read, watch, offline, leads_more).await
-    };
+    let read = fetch.read(Check::First);
+    let found =
+        if read.due.is_zero() { read.found } else { fetch.wait(read, offline, leads_more).await };
     fetch.response(found)
 }
 

@@ -5,15 +5,17 @@ use std::time::Duration;
 
 use kraftig_log::ReadSlice;
 use kraftig_mutable::mutable;
+use kraftig_spec::fetch_session::Visit;
 use kraftig_spec::partition::consumer::{Contents, Outcome, Waits};
-use kraftig_spec::types::{NodeId, Uuid};
+use kraftig_spec::types::{NodeId, Offset, Uuid};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::fetch_request::{FetchPartition, FetchRequest};
 
 use super::Fetch;
-use super::watch::{Watch, Watched};
-use crate::broker::fetch_sessions::{CachedPartition, Offsets, Session, Topic};
-use crate::storage::{Partition, Readable, Reader, ReplicaFetch, TopicRef};
+use crate::broker::fetch_sessions::{
+    CachedPartition, Conditions, Offsets, Session, State, Topic, Watch,
+};
+use crate::storage::{Partition, Readable, Reader, ReplicaFetch, ReplicaManager, TopicRef};
 
 /// The first version with the rack of the consumer, which can then read from any replica (KIP-392).
 const RACK_VERSION: i16 = 11;
@@ -77,14 +79,28 @@ impl<'a> Replica<'a> {
     }
 }
 
-/// The partitions that a check reads.
+/// Returns what the reads of a request depend on now.
+pub(super) fn conditions(
+    replicas: &ReplicaManager,
+    version: i16,
+    request: &FetchRequest,
+    replica: Option<&Replica<'_>>,
+) -> Conditions {
+    let reader =
+        Reader::of_fetch(replica.is_some(), request.isolation_level, version >= RACK_VERSION);
+    Conditions {
+        follower: replica.map(|replica| (replica.id, replica.epoch)),
+        reader,
+        may_redirect: reader.may_follow && replicas.redirects(&request.rack_id),
+        offline_directories: replicas.directories().iter().filter(|it| it.is_offline()).count(),
+    }
+}
+
+/// Whether a check is the first one of its request.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Scope {
-    /// All of them, for the first time.
+pub(super) enum Check {
     First,
-    All,
-    /// All except those that were idle and have not changed since.
-    Changed,
+    Again,
 }
 
 /// The result of a check of the partitions.
@@ -132,6 +148,24 @@ impl PartitionRead {
             || cached.has_new_offsets(Offsets { high_watermark, log_start })
     }
 
+    /// Returns whether the session skips the partition until it changes. The leader notes that for
+    /// a follower.
+    fn becomes_idle(&self, cached: &CachedPartition, is_returned: bool, watch: &Watch) -> bool {
+        let (Some(partition), Ok(readable)) = (&self.partition, &self.outcome) else {
+            return false;
+        };
+        let Conditions { follower, may_redirect, .. } = watch.conditions();
+        let visit = Visit {
+            offset: Offset(cached.offset),
+            high_watermark: Offset(readable.high_watermark),
+            is_returned,
+            is_provisional: may_redirect || self.is_pending(),
+        };
+        let lets_idle =
+            |id| partition.directory.try_access(|| partition.lets_idle(id, watch.link()));
+        visit.is_idle() && follower.is_none_or(|(id, _)| lets_idle(id) == Ok(true))
+    }
+
     /// Counts the records from `offset` on as sent.
     pub(super) fn count(&self, fetch: &Fetch<'_>, offset: i64) {
         if let (Some(partition), Ok(readable)) = (&self.partition, &self.outcome)
@@ -171,6 +205,19 @@ struct Budget {
     withheld: Option<Duration>,
 }
 
+impl Budget {
+    /// Adds a partition that this node does not serve. As in Kafka, a fetch with an unknown or
+    /// unreadable partition waits for the other ones.
+    fn add_missing(&mut self, error: ErrorCode) {
+        if error != ErrorCode::UNKNOWN_TOPIC_ID
+            && error != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
+            && error != ErrorCode::TOPIC_AUTHORIZATION_FAILED
+        {
+            self.contents.add(Outcome::Error);
+        }
+    }
+}
+
 #[mutable]
 impl Fetch<'_> {
     fn limit(&self) -> usize {
@@ -197,44 +244,54 @@ impl Fetch<'_> {
         Duration::from_millis(budget.contents.due_ms(has_min_bytes, waits).into())
     }
 
-    /// Finds the partitions and their available records, without reading them yet.
-    pub(super) fn read(&self, watch: &mut Watch, scope: Scope) -> Read {
-        let session = self.context.lock();
-        if self.context.is_overtaken(&session) {
-            // The session may have other partitions than `watch`. The response is an error.
+    /// Finds the available records of the active partitions, without reading them yet.
+    pub(super) fn read(&self, check: Check) -> Read {
+        let State { session, watch } = &mut *self.context.lock();
+        if self.context.is_overtaken(session) {
+            // The response is an error.
             return Read::default();
         }
-        watch.partitions.resize_with(session.len(), Watched::default);
+        let is_first = check == Check::First;
+        if is_first {
+            watch.link().set_ignores_commits(self.expects_commits());
+            if self.unreadable.as_ref().is_some_and(|topics| !topics.is_empty()) {
+                watch.activate_all();
+            }
+        }
+        let conditions =
+            conditions(self.replicas, self.version, self.request, self.replica.as_ref());
+        let places = session.in_order(watch.take_active(conditions));
         let is_incremental = self.context.is_incremental();
         let mut budget = self.budget();
-        let mut found = Vec::with_capacity(if is_incremental { 0 } else { session.len() });
-        let (mut is_replaced, mut unchanged_pending) = (false, Vec::new());
-        for (place, watched) in (0..).zip(&mut watch.partitions) {
-            if scope == Scope::Changed && watched.is_idle && !watched.has_changed() {
-                continue;
-            }
-            let one = self.read_at(&session, place, watched, &mut budget);
-            if scope == Scope::First {
-                watched.partition.clone_from(&one.partition);
-                if let Some(partition) = &one.partition {
-                    partition.traffic.fetched(one.outcome.as_ref().err().copied());
+        let mut found = Vec::with_capacity(if is_incremental { 0 } else { places.len() });
+        let (mut is_replaced, mut missing, mut unchanged_pending) = (false, 0, Vec::new());
+        for place in places {
+            let (topic, cached) = session.partition(place);
+            let is_first_read = watch.begin_read(place);
+            let partition = self.find(session, topic, cached.partition);
+            is_replaced |= watch.set_replica(place, partition.as_ref().ok()) && !is_first;
+            let one = match partition {
+                Ok(partition) => self.read_at(session, place, partition, watch, &mut budget),
+                Err(error) => {
+                    missing += 1;
+                    budget.add_missing(error);
+                    PartitionRead { place, partition: None, outcome: Err(error) }
                 }
+            };
+            if let Some(partition) = one.partition.as_ref().filter(|_| is_first_read) {
+                partition.traffic.fetched(one.outcome.as_ref().err().copied());
             }
-            is_replaced |= !watched.is(one.partition.as_ref());
-            let is_returned = !is_incremental || one.has_news(session.partition(place).1);
-            watched.is_idle = false;
-            if let Ok(readable) = &one.outcome {
-                watched.changes = readable.changes;
-                watched.is_idle = !is_returned
-                    && readable.pending_for.is_none()
-                    && readable.available == 0
-                    && budget.withheld.is_none();
-            }
+            let is_returned = !is_incremental || one.has_news(cached);
+            watch.end_read(place, one.becomes_idle(cached, is_returned, watch));
             if is_returned {
                 found.push(one);
             } else if one.is_pending() {
                 unchanged_pending.push(one);
             }
+        }
+        if is_first && self.replica.is_some() {
+            // After the reads, which have ended the idling of the partitions that are behind.
+            watch.link().set_fetched_at(self.replicas.clock());
         }
         if budget.contents.fails_pending() {
             found.append(&mut unchanged_pending);
@@ -243,7 +300,7 @@ impl Fetch<'_> {
             }
         }
         found.sort_by_key(PartitionRead::rank);
-        let has_none = watch.partitions.iter().all(|watched| watched.partition.is_none());
+        let has_none = missing == session.len();
         Read {
             due: if has_none || is_replaced { Duration::ZERO } else { self.due(&budget) },
             has_news: self.replica.is_some() && is_incremental && !found.is_empty(),
@@ -260,27 +317,16 @@ impl Fetch<'_> {
         &self,
         session: &Session,
         place: u32,
-        watched: &mut Watched,
+        partition: Arc<Partition>,
+        watch: &mut Watch,
         budget: &mut Budget,
     ) -> PartitionRead {
         let (topic, cached) = session.partition(place);
-        let partition = match self.find(session, topic, cached.partition) {
-            Ok(partition) => partition,
-            Err(error) => {
-                // As in Kafka, a fetch with an unknown or unreadable partition waits for the other
-                // ones.
-                if error != ErrorCode::UNKNOWN_TOPIC_ID
-                    && error != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
-                    && error != ErrorCode::TOPIC_AUTHORIZATION_FAILED
-                {
-                    budget.contents.add(Outcome::Error);
-                }
-                return PartitionRead { place, partition: None, outcome: Err(error) };
-            }
-        };
+        let (reader, watched) = (watch.conditions().reader, watch.watched(place));
+        let changes = partition.changes();
         let replica = self.replica.as_ref().filter(|_| !watched.is_compared);
         let replica_fetch = replica.map(|one| one.fetch(session.topic_ref(topic), cached));
-        let read = || self.read_partition(&partition, cached, replica_fetch, budget);
+        let read = || self.read_partition(&partition, cached, reader, replica_fetch, budget);
         let outcome = partition.directory.try_access(read).unwrap_or_else(|error| {
             budget.withheld = Some(STALLED_PAUSE);
             if self.replica.is_none() {
@@ -288,6 +334,7 @@ impl Fetch<'_> {
             }
             Err(error)
         });
+        watched.changes = outcome.as_ref().map_or(changes, |readable| readable.changes);
         watched.is_compared |= outcome.is_ok();
         PartitionRead { place, partition: Some(partition), outcome }
     }
@@ -323,13 +370,13 @@ impl Fetch<'_> {
         &self,
         partition: &Partition,
         cached: &CachedPartition,
+        reader: Reader,
         replica_fetch: Option<ReplicaFetch>,
         budget: &mut Budget,
     ) -> Result<Readable, ErrorCode> {
         let partition_max = usize::try_from(cached.max_bytes).unwrap_or_default();
         let max = partition_max.min(budget.left);
-        let (is_follower, has_rack) = (self.replica.is_some(), self.version >= RACK_VERSION);
-        let reader = Reader::of_fetch(is_follower, self.request.isolation_level, has_rack);
+        let is_follower = self.replica.is_some();
         if reader.may_follow
             && let nearer @ Some(_) = partition.nearer(cached.offset, &self.request.rack_id)
         {

@@ -20,8 +20,9 @@ const CURRENT_LEADER_VERSION: i16 = 16;
 
 impl Fetch<'_> {
     pub(super) fn response(&self, found: Vec<PartitionRead>) -> Fetched {
-        let mut session = self.context.lock();
-        if self.context.is_overtaken(&session) {
+        let mut state = self.context.lock();
+        let session = &mut state.session;
+        if self.context.is_overtaken(session) {
             let error_code = ErrorCode::INVALID_FETCH_SESSION_EPOCH.0;
             let session_id = self.request.session_id;
             return FetchResponse { error_code, session_id, ..FetchResponse::default() }.into();
@@ -29,7 +30,6 @@ impl Fetch<'_> {
         let mut records = Records::default();
         let mut leaders = Vec::new();
         let mut responses: Vec<FetchableTopicResponse> = Vec::new();
-        let mut last = Vec::new();
         for read in found {
             let (place, is_unknown) = (read.place, read.rank() > 0);
             let (topic, cached) = session.partition(place);
@@ -43,20 +43,19 @@ impl Fetch<'_> {
                 let topic = Str::from(name);
                 responses.push(FetchableTopicResponse { topic, topic_id, partitions: Vec::new() });
             }
-            let data = self.partition(&session, read, &mut records, &mut leaders);
+            let data = self.partition(session, read, &mut records, &mut leaders);
             let has_records = data.records.as_ref().is_none_or(|records| !records.is_empty());
             // A new session starts in the order of its first response.
             let moves_last = if self.context.is_incremental() { has_records } else { is_unknown };
             if moves_last {
-                last.push(place);
+                session.move_last(place);
             }
             let log_start = data.log_start_offset;
             session
                 .set_last_sent(place, Offsets { high_watermark: data.high_watermark, log_start });
             responses.last_mut().expect("it has the topic").partitions.push(data);
         }
-        session.move_last(&last);
-        drop(session);
+        drop(state);
         let node_endpoints = self.leaders.endpoints(leaders, |broker, endpoint| NodeEndpoint {
             node_id: broker.id.0,
             host: Str::from(&endpoint.host),

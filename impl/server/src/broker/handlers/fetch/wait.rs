@@ -8,8 +8,7 @@ use tokio::sync::futures::Notified;
 use tokio::time::sleep_until;
 
 use super::Fetch;
-use super::read::{PartitionRead, Read, Scope};
-use super::watch::Watch;
+use super::read::{Check, PartitionRead, Read};
 
 /// Minimum duration of a check of the partitions that is followed by a pause.
 const LONG_CHECK: Duration = Duration::from_millis(1);
@@ -23,12 +22,18 @@ const FOLLOWER_UPDATE_DELAY: Duration = Duration::from_millis(10);
 const MAX_FOLLOWER_WAIT: Duration = Duration::from_millis(50);
 
 impl<'a> Fetch<'a> {
+    /// Whether this is a follower that lists partitions. It has usually just appended records,
+    /// which are about to be committed. One check after a delay costs less than a wakeup for each
+    /// high watermark.
+    pub(super) fn expects_commits(&self) -> bool {
+        self.replica.is_some() && !self.request.topics.is_empty()
+    }
+
     /// Returns the results for the response. `read` is the first check, which found too little.
     /// `offline` and `leads_more` were created before it.
     pub(super) async fn wait(
         &self,
         mut read: Read,
-        mut watch: Watch,
         mut offline: Pin<&mut Notified<'a>>,
         mut leads_more: Pin<&mut Notified<'a>>,
     ) -> Vec<PartitionRead> {
@@ -38,11 +43,7 @@ impl<'a> Fetch<'a> {
         let is_hurried = self.replica.is_some() && self.replicas.has_recent_leaderships();
         let mut latest = is_hurried.then(|| now + MAX_FOLLOWER_WAIT);
         let mut may_lead_more = self.replica.is_some();
-        // A follower that lists partitions has usually just appended records, which are about to be
-        // committed. One check after the delay costs less than a wakeup for each high watermark.
-        let expects_commits = self.replica.is_some() && !self.request.topics.is_empty();
-        let mut commit_check = expects_commits.then(|| now + FOLLOWER_UPDATE_DELAY);
-        watch.subscribe(expects_commits);
+        let mut commit_check = self.expects_commits().then(|| now + FOLLOWER_UPDATE_DELAY);
         let first_check = earlier(commit_check, earlier(latest, arrival + read.due));
         let mut timer = pin!(sleep_until(first_check));
         let mut is_woken = false;
@@ -65,24 +66,21 @@ impl<'a> Fetch<'a> {
             if is_woken && self.request.min_bytes > 1 {
                 pause_after_check(now.elapsed(), deadline).await;
             }
-            let scope = tokio::select! {
-                () = watch.changed() => Scope::Changed,
-                () = &mut offline => {
-                    offline.set(self.replicas.directory_offline());
-                    Scope::All
-                }
+            let link = self.context.lock().watch.subscribe_active();
+            tokio::select! {
+                () = link.changed() => {}
+                () = &mut offline => offline.set(self.replicas.directory_offline()),
                 () = &mut leads_more, if may_lead_more => {
                     may_lead_more = false;
                     latest = Some(earlier(latest, Instant::now() + FOLLOWER_UPDATE_DELAY));
-                    Scope::All
                 }
-                () = &mut timer => Scope::All,
-            };
+                () = &mut timer => {}
+            }
             now = Instant::now();
             if commit_check.is_some_and(|at| now >= at) {
-                watch.stop_ignoring_commits();
+                link.set_ignores_commits(false);
             }
-            read = self.read(&mut watch, scope);
+            read = self.read(Check::Again);
             is_woken = true;
         }
     }
