@@ -24,6 +24,8 @@ pub(super) struct Cache<T> {
     replaceable: BTreeSet<Worth>,
     /// Sessions that the session of a replica may replace.
     replaceable_by_replicas: BTreeSet<Worth>,
+    /// The sessions that an insertion has evicted, for its caller to drop.
+    pub(super) evicted: Vec<T>,
 }
 
 /// The size of a session.
@@ -58,6 +60,7 @@ impl<T> Cache<T> {
             used: BTreeSet::new(),
             replaceable: BTreeSet::new(),
             replaceable_by_replicas: BTreeSet::new(),
+            evicted: Vec::new(),
         }
     }
 
@@ -84,7 +87,8 @@ impl<T> Cache<T> {
         }
         while self.sessions.len() >= self.slots || self.memory + size.memory > self.max_memory {
             let least = self.least(size.partitions, of_replica, now)?;
-            self.remove(least);
+            let evicted = self.remove(least);
+            self.evicted.extend(evicted);
         }
         let id = ids.find(|id| *id > 0 && !self.sessions.contains_key(id))?;
         self.put(id, Kept { session, of_replica, size, created: now, used: now });

@@ -29,7 +29,7 @@ const FINAL_EPOCH: i32 = -1;
 #[derive(Debug)]
 pub struct FetchSessions {
     started: Instant,
-    /// Held only briefly. No session is locked meanwhile.
+    /// Held only briefly. No session is locked meanwhile, or dropped, which visits its partitions.
     cache: Mutex<Cache<Arc<Mutex<State>>>>,
 }
 
@@ -113,8 +113,10 @@ impl FetchSessions {
                 let size = context.lock().session.size();
                 let session = context.state.clone();
                 let now = self.now();
-                let kept =
-                    lock(&self.cache).insert(session, size, of_replica, now, random_numbers());
+                let mut cache = lock(&self.cache);
+                let kept = cache.insert(session, size, of_replica, now, random_numbers());
+                let _evicted = std::mem::take(&mut cache.evicted);
+                drop(cache);
                 kept.unwrap_or(0)
             }
         }
@@ -122,7 +124,6 @@ impl FetchSessions {
 
     /// Ends a session.
     pub(crate) fn end(&self, id: i32) {
-        // It unsubscribes from its partitions after the cache is unlocked.
         let _ended = lock(&self.cache).remove(id);
     }
 

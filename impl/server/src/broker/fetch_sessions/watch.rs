@@ -45,6 +45,8 @@ pub(crate) struct Watched {
     pub(crate) changes: u32,
     /// Whether the current request has compared the position of the follower with its log.
     pub(crate) is_compared: bool,
+    /// Whether the leader may count each fetch of the session as one of this partition.
+    pub(crate) has_idle_follower: bool,
 }
 
 impl Watched {
@@ -74,12 +76,13 @@ impl Watch {
 
     /// Begins an incremental request, after which the session has this number of places.
     pub(super) fn resume(&mut self, update: Update, places: u32) {
+        let has_idle_follower = |place: &u32| {
+            self.partitions.get(*place as usize).is_some_and(|it| it.has_idle_follower)
+        };
         match update {
-            // The fetches of a follower count for each partition that has its link. So it needs a
-            // new link after it has forgotten one.
-            Update::Places { listed, forgotten }
-                if forgotten.is_empty() || self.conditions.follower.is_none() =>
-            {
+            // The fetches must not count for a forgotten partition. A new link ends that without
+            // waiting for the lock of the partition.
+            Update::Places { listed, forgotten } if !forgotten.iter().any(has_idle_follower) => {
                 self.grow_to(places);
                 for place in listed {
                     self.agenda.activate(place);

@@ -131,6 +131,7 @@ async fn records_are_not_deleted() {
         offset: 5,
         last_epoch: -1,
         log_start: Some(log_start),
+        has_waited: false,
     };
     let partition = node.replicas.find(TopicRef::Name("t"), 0).unwrap();
     partition.fetched_by(&fetch(2)).unwrap();
@@ -195,6 +196,7 @@ async fn a_follower_joins_the_isr_only_with_the_leaders_log_start_offset() {
             offset: 5,
             last_epoch: LEADER_EPOCH,
             log_start: Some(log_start),
+            has_waited: false,
         };
         assert_eq!(partition(&node).fetched_by(&fetch), Ok(None));
         assert_eq!(partition(&node).isr_request(0).is_some(), joins, "{log_start}");
@@ -224,6 +226,7 @@ async fn a_follower_with_only_deleted_offsets_joins_the_isr_once_its_log_is_empt
             offset: end,
             last_epoch: LEADER_EPOCH - 1,
             log_start,
+            has_waited: false,
         };
         assert_eq!(partition.fetched_by(&fetch), Ok(None));
         assert_eq!(partition.isr_request(0).is_some(), joins, "{log_start:?}");

@@ -9,6 +9,7 @@ mod deleting;
 mod directories;
 mod empty_replicas;
 mod grouped_appends;
+mod idle;
 mod lifecycle;
 mod log_dirs;
 mod metrics;

@@ -6,9 +6,9 @@ use kraftig_wire::messages::fetch_request::ForgottenTopic;
 use super::*;
 
 /// The response for a partition: its index, error, high watermark and number of record bytes.
-type Heard = (i32, i16, i64, usize);
+pub(super) type Heard = (i32, i16, i64, usize);
 
-fn heard(response: &FetchResponse) -> Vec<Heard> {
+pub(super) fn heard(response: &FetchResponse) -> Vec<Heard> {
     let heard = |one: &PartitionData| {
         let records = one.records.as_ref().map_or(0, Bytes::len);
         (one.partition_index, one.error_code, one.high_watermark, records)

@@ -119,6 +119,7 @@ impl Cluster {
             offset,
             last_epoch: 0,
             log_start: None,
+            has_waited: false,
         };
         assert_eq!(self.partition.fetched_by(&fetch), Ok(None));
     }

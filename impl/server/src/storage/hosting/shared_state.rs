@@ -1,7 +1,7 @@
 //! Gives the higher layers of the server access to the state that the partitions share.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, TryLockError};
 
 use kraftig_host::sync::lock;
 use kraftig_spec::controller::Assignment;
@@ -75,7 +75,7 @@ impl ReplicaManager {
     pub(crate) fn drop_lagging(&self) {
         let keys = std::mem::take(&mut *lock(&self.cluster.to_check_for_lag));
         // A new replica leads before it can be found.
-        let is_making = self.making.try_lock().is_err();
+        let is_making = matches!(self.making.try_lock(), Err(TryLockError::WouldBlock));
         for key in keys {
             match self.hosted(key.0, key.1) {
                 Some(partition) => partition.drop_lagging(),

@@ -31,6 +31,9 @@ pub(crate) struct ReplicaFetch {
     pub(crate) last_epoch: i32,
     /// Its log start offset, if the request has it.
     pub(crate) log_start: Option<i64>,
+    /// Whether the partition was idle when the fetch arrived, and has changed during its wait. The
+    /// fetch is compared with the log, but no longer shows that the follower is alive.
+    pub(crate) has_waited: bool,
 }
 
 #[mutable]
@@ -45,8 +48,9 @@ impl Partition {
             guard = self.lock();
         }
         let state = &mut *guard;
-        if let Some(session) = state.known_follower(fetch.from).and_then(Follower::end_idling) {
-            // This may be a late fetch of another session, whose offset has to be corrected.
+        let follower = state.known_follower(fetch.from).filter(|_| !fetch.has_waited);
+        if let Some(session) = follower.and_then(Follower::end_idling) {
+            // If this is a late fetch of a former session, the current one corrects its offset.
             self.wake_session(&session);
         }
         state.check_epoch_is_known(fetch.last_epoch)?;
@@ -65,6 +69,7 @@ impl Partition {
             _ => None,
         });
         match answer {
+            Some(Answer::Records) if fetch.has_waited => return Ok(None),
             Some(Answer::Records) => {}
             Some(Answer::Diverging(agreed)) => return Ok(Some(agreed)),
             Some(Answer::Error(error)) => return Err(code(error)),
@@ -97,7 +102,7 @@ impl Partition {
 
     /// Returns whether the session of a follower may skip this partition until it changes. Its
     /// fetches then count as caught up.
-    pub(crate) fn lets_idle(&self, id: NodeId, session: &Arc<SessionLink>) -> bool {
+    pub(crate) fn try_begin_idling(&self, id: NodeId, session: &Arc<SessionLink>) -> bool {
         let mut state = self.lock();
         let Some(end) = state.log.as_ref().map(LazyLog::end_offset) else { return false };
         let is_in_sync = state.replica.known().isr.contains(&id);
@@ -233,12 +238,9 @@ impl Partition {
 }
 
 impl State {
-    /// Includes a leader with followers in the next periodic check of their lag.
+    /// Includes a leader in the next periodic check of its followers and its high watermark.
     pub(super) fn schedule_lag_check(&mut self, partition: &Partition) {
-        if !self.awaits_lag_check
-            && self.replica.is_leader()
-            && self.replica.known().replicas.len() > 1
-        {
+        if !self.awaits_lag_check && self.replica.is_leader() {
             self.awaits_lag_check = true;
             lock(&partition.cluster.to_check_for_lag).push(partition.key());
         }

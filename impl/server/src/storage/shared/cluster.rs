@@ -118,8 +118,7 @@ impl Cluster {
         self.has_unreported.store(true, Ordering::Relaxed);
     }
 
-    /// Notifies waiting fetches of followers about new leaderships of this node. Each checks its
-    /// partitions again.
+    /// Notifies waiting fetches of followers about new leaderships of this node.
     pub(in crate::storage) fn notify_leaderships(&self) {
         if self.has_unreported.swap(false, Ordering::Relaxed) {
             self.leads_more.notify_waiters();

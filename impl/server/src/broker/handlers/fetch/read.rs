@@ -60,7 +60,12 @@ impl<'a> Replica<'a> {
     }
 
     /// Returns its fetch of a partition.
-    fn fetch(&self, topic: TopicRef<'_>, cached: &CachedPartition) -> ReplicaFetch {
+    fn fetch(
+        &self,
+        topic: TopicRef<'_>,
+        cached: &CachedPartition,
+        has_waited: bool,
+    ) -> ReplicaFetch {
         let key = match topic {
             TopicRef::Id(id) => (id, "", cached.partition),
             TopicRef::Name(name) => (Uuid::ZERO, name, cached.partition),
@@ -75,6 +80,7 @@ impl<'a> Replica<'a> {
             offset: cached.offset,
             last_epoch: cached.last_epoch,
             log_start: listed.map(|(_, log_start)| *log_start),
+            has_waited,
         }
     }
 }
@@ -150,7 +156,12 @@ impl PartitionRead {
 
     /// Returns whether the session skips the partition until it changes. The leader notes that for
     /// a follower.
-    fn becomes_idle(&self, cached: &CachedPartition, is_returned: bool, watch: &Watch) -> bool {
+    fn try_begin_idling(
+        &self,
+        cached: &CachedPartition,
+        is_returned: bool,
+        watch: &mut Watch,
+    ) -> bool {
         let (Some(partition), Ok(readable)) = (&self.partition, &self.outcome) else {
             return false;
         };
@@ -161,9 +172,11 @@ impl PartitionRead {
             is_returned,
             is_provisional: may_redirect || self.is_pending(),
         };
-        let lets_idle =
-            |id| partition.directory.try_access(|| partition.lets_idle(id, watch.link()));
-        visit.is_idle() && follower.is_none_or(|(id, _)| lets_idle(id) == Ok(true))
+        let Some((id, _)) = follower.filter(|_| visit.is_idle()) else { return visit.is_idle() };
+        let begin = || partition.try_begin_idling(id, watch.link());
+        let is_idle = partition.directory.try_access(begin) == Ok(true);
+        watch.watched(self.place).has_idle_follower |= is_idle;
+        is_idle
     }
 
     /// Counts the records from `offset` on as sent.
@@ -251,10 +264,11 @@ impl Fetch<'_> {
             // The response is an error.
             return Read::default();
         }
-        let is_first = check == Check::First;
-        if is_first {
+        let is_first_check = check == Check::First;
+        let is_denied = self.unreadable.as_ref().is_some_and(|topics| !topics.is_empty());
+        if is_first_check {
             watch.link().set_ignores_commits(self.expects_commits());
-            if self.unreadable.as_ref().is_some_and(|topics| !topics.is_empty()) {
+            if is_denied {
                 watch.activate_all();
             }
         }
@@ -268,10 +282,13 @@ impl Fetch<'_> {
         for place in places {
             let (topic, cached) = session.partition(place);
             let is_first_read = watch.begin_read(place);
+            let has_waited = is_first_read && !is_first_check;
             let partition = self.find(session, topic, cached.partition);
-            is_replaced |= watch.set_replica(place, partition.as_ref().ok()) && !is_first;
+            is_replaced |= watch.set_replica(place, partition.as_ref().ok()) && !is_first_check;
             let one = match partition {
-                Ok(partition) => self.read_at(session, place, partition, watch, &mut budget),
+                Ok(partition) => {
+                    self.read_at(session, place, partition, has_waited, watch, &mut budget)
+                }
                 Err(error) => {
                     missing += 1;
                     budget.add_missing(error);
@@ -282,14 +299,15 @@ impl Fetch<'_> {
                 partition.traffic.fetched(one.outcome.as_ref().err().copied());
             }
             let is_returned = !is_incremental || one.has_news(cached);
-            watch.end_read(place, one.becomes_idle(cached, is_returned, watch));
+            let is_idle = one.try_begin_idling(cached, is_returned, watch);
+            watch.end_read(place, is_idle);
             if is_returned {
                 found.push(one);
             } else if one.is_pending() {
                 unchanged_pending.push(one);
             }
         }
-        if is_first && self.replica.is_some() {
+        if is_first_check && self.replica.is_some() && !is_denied {
             // After the reads, which have ended the idling of the partitions that are behind.
             watch.link().set_fetched_at(self.replicas.clock());
         }
@@ -318,6 +336,7 @@ impl Fetch<'_> {
         session: &Session,
         place: u32,
         partition: Arc<Partition>,
+        has_waited: bool,
         watch: &mut Watch,
         budget: &mut Budget,
     ) -> PartitionRead {
@@ -325,7 +344,8 @@ impl Fetch<'_> {
         let (reader, watched) = (watch.conditions().reader, watch.watched(place));
         let changes = partition.changes();
         let replica = self.replica.as_ref().filter(|_| !watched.is_compared);
-        let replica_fetch = replica.map(|one| one.fetch(session.topic_ref(topic), cached));
+        let replica_fetch =
+            replica.map(|one| one.fetch(session.topic_ref(topic), cached, has_waited));
         let read = || self.read_partition(&partition, cached, reader, replica_fetch, budget);
         let outcome = partition.directory.try_access(read).unwrap_or_else(|error| {
             budget.withheld = Some(STALLED_PAUSE);
@@ -335,7 +355,10 @@ impl Fetch<'_> {
             Err(error)
         });
         watched.changes = outcome.as_ref().map_or(changes, |readable| readable.changes);
-        watched.is_compared |= outcome.is_ok();
+        if replica_fetch.is_some() && outcome.is_ok() {
+            watched.is_compared = true;
+            watched.has_idle_follower &= has_waited;
+        }
         PartitionRead { place, partition: Some(partition), outcome }
     }
 
