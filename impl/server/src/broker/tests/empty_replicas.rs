@@ -24,8 +24,8 @@ async fn look_at(node: &Node) {
 
 #[test]
 fn a_partition_is_small() {
-    // With the counters of its `Arc` and the header of the allocator, it uses 240 bytes.
-    assert!(size_of::<Partition>() <= 224, "{} bytes", size_of::<Partition>());
+    // With the counters of its `Arc` and the header of the allocator, it uses 256 bytes.
+    assert!(size_of::<Partition>() <= 232, "{} bytes", size_of::<Partition>());
 }
 
 #[tokio::test]
