@@ -132,7 +132,8 @@ def pause(cluster: Cluster, fault: str, is_controller: bool, round_: int) -> tup
     until("all partitions accept records again", lambda: all(writer.is_steady(failed_s) for writer in writers.values()))
     # A partition may accept a few records before it misses the failed follower.
     until("the node is out of every ISR", lambda: all(node.node_id not in in_sync(cluster, node, topic) for topic in topics.values()))
-    until("all partitions accept records again", lambda: all(writer.is_steady(time.monotonic() - 1) for writer in writers.values()))
+    removed_s = time.monotonic()
+    until("all partitions accept records again", lambda: all(writer.is_steady(removed_s) for writer in writers.values()))
     pauses = {id: writer.longest_pause_s(failed_s) for id, writer in writers.items()}
     for writer in writers.values():
         writer.is_over.set()
