@@ -26,12 +26,8 @@ pub fn handle(
     request: &DescribeTopicPartitionsRequest,
 ) -> DescribeTopicPartitionsResponse {
     let image = broker.metadata.load();
-    let view = View {
-        image: &image,
-        listener: &context.listener.name,
-        version: MetadataRequest::MAX_VERSION,
-        topic_operations: TOPIC_OPERATIONS,
-    };
+    let view =
+        View::new(&image, &context.listener.name, MetadataRequest::MAX_VERSION, TOPIC_OPERATIONS);
     let cursor = request.cursor.as_ref();
     if cursor.is_some_and(|at| !is_valid(at, request)) {
         return refuse(request);

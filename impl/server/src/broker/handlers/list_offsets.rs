@@ -1,15 +1,13 @@
 //! `ListOffsets` (key 2): returns offsets by time, and the start and end of logs.
 
+use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use kraftig_host::hash::HashMap;
 use kraftig_host::task::spawn_in;
 use kraftig_wire::ErrorCode;
-use kraftig_wire::messages::list_offsets_request::{
-    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
-};
+use kraftig_wire::messages::list_offsets_request::{ListOffsetsRequest, ListOffsetsTopic};
 use kraftig_wire::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
 };
@@ -112,45 +110,50 @@ fn list(
     let reader = Reader::of_list_offsets(request.replica_id, request.isolation_level);
     let topics = request.topics.into_iter().map(|topic| {
         let ListOffsetsTopic { name, partitions } = topic;
-        // The number of requests per partition, or 0 after the response has an entry for it.
-        let mut times: HashMap<i32, usize> = HashMap::default();
-        times.reserve(partitions.len());
-        for requested in &partitions {
-            *times.entry(requested.partition_index).or_default() += 1;
+        let indexes = partitions.iter().map(|requested| requested.partition_index);
+        let (repeated, mut refused) = (repeated(indexes.clone().collect()), BTreeSet::new());
+        let mut responses = Vec::with_capacity(partitions.len());
+        for (requested, existing) in partitions.iter().zip(replicas.find_existing(&name, indexes)) {
+            let index = requested.partition_index;
+            if !repeated.contains(&index) {
+                let found = wanted(version, requested.timestamp).and_then(|wanted| {
+                    let partition =
+                        existing.map_or_else(|| replicas.find(TopicRef::Name(&name), index), Ok)?;
+                    find(partition, wanted, requested.current_leader_epoch, reader, searches)
+                });
+                responses.push(response(version, index, found));
+            } else if refused.insert(index) {
+                responses.push(response(version, index, Err(ErrorCode::INVALID_REQUEST)));
+            }
         }
-        let responses = partitions.iter().filter_map(|requested| {
-            let found = match times.insert(requested.partition_index, 0) {
-                Some(1) => find(replicas, version, reader, &name, requested, searches),
-                Some(2..) => Err(ErrorCode::INVALID_REQUEST),
-                _ => return None,
-            };
-            Some(response(version, requested.partition_index, found))
-        });
-        ListOffsetsTopicResponse { partitions: responses.collect(), name: name.detach() }
+        ListOffsetsTopicResponse { partitions: responses, name: name.detach() }
     });
     ListOffsetsResponse { topics: topics.collect(), ..ListOffsetsResponse::default() }
+}
+
+/// Returns the indexes that occur more than once.
+fn repeated(mut indexes: Vec<i32>) -> BTreeSet<i32> {
+    indexes.sort_unstable();
+    indexes.windows(2).filter(|pair| pair[0] == pair[1]).map(|pair| pair[0]).collect()
+}
+
+fn wanted(version: i16, timestamp: i64) -> Result<Wanted, ErrorCode> {
+    if timestamp >= 0 {
+        return Ok(Wanted::Timestamp(timestamp));
+    }
+    let special = SPECIAL.iter().find(|(value, since, _)| *value == timestamp && *since <= version);
+    Ok(special.ok_or(ErrorCode::UNSUPPORTED_VERSION)?.2)
 }
 
 type Found = Option<kraftig_log::TimestampedOffset>;
 
 fn find(
-    replicas: &ReplicaManager,
-    version: i16,
+    partition: Arc<Partition>,
+    wanted: Wanted,
+    epoch: i32,
     reader: Reader,
-    topic: &str,
-    requested: &ListOffsetsPartition,
     searches: &mut Vec<RemoteSearch>,
 ) -> Result<Found, ErrorCode> {
-    let wanted = if requested.timestamp >= 0 {
-        Wanted::Timestamp(requested.timestamp)
-    } else {
-        let special = SPECIAL
-            .iter()
-            .find(|(timestamp, since, _)| *timestamp == requested.timestamp && *since <= version);
-        special.ok_or(ErrorCode::UNSUPPORTED_VERSION)?.2
-    };
-    let partition = replicas.find(TopicRef::Name(topic), requested.partition_index)?;
-    let epoch = requested.current_leader_epoch;
     let found = partition.directory.try_access(|| partition.find(wanted, epoch, reader))?;
     if found == Err(ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE) {
         searches.push(RemoteSearch { partition, wanted, epoch });

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use kraftig_host::hash::HashSet;
-use kraftig_spec::controller::{Image, Partition, Topic};
+use kraftig_spec::controller::{self, Image, Partition, Topic};
 use kraftig_spec::types::{NodeId, TopicId};
 use kraftig_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 use kraftig_wire::messages::metadata_response::{
@@ -23,9 +23,11 @@ const IDS_SINCE: i16 = 12;
 /// An image as seen by a client, which depends on the version and the listener of its request.
 pub(in crate::broker) struct View<'a> {
     pub(in crate::broker) image: &'a Image,
-    pub(in crate::broker) listener: &'a str,
-    pub(in crate::broker) version: i16,
+    listener: &'a str,
+    version: i16,
     pub(in crate::broker) topic_operations: i32,
+    /// The brokers that have the listener, ordered by id. Each replica is looked up here.
+    reachable: Vec<(NodeId, &'a controller::Broker)>,
 }
 
 /// Returns the brokers and the requested topics. The response does not contain automatically
@@ -37,16 +39,9 @@ pub fn handle(
     request: &MetadataRequest,
 ) -> MetadataResponse {
     let image = broker.metadata.load();
-    let view = View {
-        image: &image,
-        listener: &context.listener.name,
-        version,
-        topic_operations: if request.include_topic_authorized_operations {
-            TOPIC_OPERATIONS
-        } else {
-            i32::MIN
-        },
-    };
+    let topic_operations =
+        if request.include_topic_authorized_operations { TOPIC_OPERATIONS } else { i32::MIN };
+    let view = View::new(&image, &context.listener.name, version, topic_operations);
     let topics = match &request.topics {
         None => view.all_topics(),
         // In version 0 an empty list requests all topics.
@@ -135,7 +130,18 @@ fn topics_by_name(
     topics
 }
 
-impl View<'_> {
+impl<'a> View<'a> {
+    pub(in crate::broker) fn new(
+        image: &'a Image,
+        listener: &'a str,
+        version: i16,
+        topic_operations: i32,
+    ) -> Self {
+        let brokers = image.brokers.iter().map(|(id, broker)| (*id, &**broker));
+        let reachable = brokers.filter(|(_, it)| endpoint(&it.end_points, listener).is_some());
+        Self { image, listener, version, topic_operations, reachable: reachable.collect() }
+    }
+
     fn brokers(&self, was_fenced_recently: &dyn Fn(NodeId) -> bool) -> Vec<MetadataResponseBroker> {
         self.image
             .brokers
@@ -175,34 +181,32 @@ impl View<'_> {
     }
 
     fn topic(&self, topic: &Topic) -> MetadataResponseTopic {
+        let mut partitions = Vec::with_capacity(topic.partitions.len());
+        for (number, partition) in &topic.partitions {
+            partitions.push(self.partition(*number, partition));
+        }
         MetadataResponseTopic {
             error_code: ErrorCode::NONE.0,
             name: Some(Str::from(topic.name.as_ref())),
             topic_id: topic.id.0,
             is_internal: is_internal(&topic.name),
-            partitions: topic
-                .partitions
-                .iter()
-                .map(|(number, partition)| self.partition(*number, partition))
-                .collect(),
+            partitions,
             topic_authorized_operations: self.topic_operations,
         }
     }
 
-    fn has_endpoint(&self, id: NodeId) -> bool {
-        self.image
-            .brokers
-            .get(&id)
-            .is_some_and(|broker| endpoint(&broker.end_points, self.listener).is_some())
+    fn reachable(&self, id: NodeId) -> Option<&controller::Broker> {
+        let index = self.reachable.binary_search_by_key(&id, |(id, _)| *id).ok()?;
+        Some(self.reachable[index].1)
+    }
+
+    fn available(&self, id: NodeId) -> Option<&controller::Broker> {
+        self.reachable(id).filter(|broker| !broker.fenced)
     }
 
     /// Whether a replica is currently unavailable.
     fn is_offline(&self, partition: &Partition, id: NodeId) -> bool {
-        self.image.brokers.get(&id).is_none_or(|broker| {
-            broker.fenced
-                || endpoint(&broker.end_points, self.listener).is_none()
-                || !broker.has_online_directory(partition.directory(id))
-        })
+        self.available(id).is_none_or(|it| !it.has_online_directory(partition.directory(id)))
     }
 
     /// Returns a partition as described to the client.
@@ -212,21 +216,19 @@ impl View<'_> {
         partition: &Partition,
     ) -> MetadataResponsePartition {
         let partition = &*self.image.shown(partition);
+        let ids = |nodes: &[NodeId]| -> Vec<i32> { nodes.iter().map(|id| id.0).collect() };
+        let (mut replicas, mut isr) = (ids(&partition.replicas), ids(&partition.isr));
         // In version 0 replicas on unavailable brokers were omitted.
-        let is_alive = |id: &&NodeId| {
-            self.image.brokers.get(*id).is_some_and(|broker| !broker.fenced)
-                && self.has_endpoint(**id)
-        };
-        let shown = |ids: &[NodeId]| -> Vec<i32> {
-            ids.iter().filter(|id| self.version > 0 || is_alive(id)).map(|id| id.0).collect()
-        };
-        let replicas = shown(&partition.replicas);
-        let isr = shown(&partition.isr);
-        let leader = partition.leader.filter(|leader| self.has_endpoint(*leader));
-        let leader_is_known =
-            partition.leader.is_some_and(|leader| self.image.brokers.contains_key(&leader));
+        if self.version == 0 {
+            replicas.retain(|id| self.available(NodeId(*id)).is_some());
+            isr.retain(|id| self.available(NodeId(*id)).is_some());
+        }
+        let leader = partition.leader.filter(|leader| self.reachable(*leader).is_some());
+        let is_registered = |id| self.image.brokers.contains_key(&id);
         let error = match leader {
-            None if leader_is_known && self.version >= 6 => ErrorCode::LISTENER_NOT_FOUND,
+            None if partition.leader.is_some_and(is_registered) && self.version >= 6 => {
+                ErrorCode::LISTENER_NOT_FOUND
+            }
             None => ErrorCode::LEADER_NOT_AVAILABLE,
             Some(_)
                 if replicas.len() < partition.replicas.len() || isr.len() < partition.isr.len() =>

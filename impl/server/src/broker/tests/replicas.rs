@@ -276,6 +276,30 @@ async fn a_new_leader_does_not_know_the_high_watermark_yet() {
     }
 }
 
+#[tokio::test]
+async fn a_partition_that_is_listed_twice_is_refused_once() {
+    let node = Node::new();
+    node.send("t", 1, batch(2)).await;
+    let latest = |partition_index| ListOffsetsPartition {
+        partition_index,
+        current_leader_epoch: -1,
+        timestamp: -1,
+    };
+    let topic =
+        ListOffsetsTopic { name: "t".into(), partitions: [77, 0, 77, 99, 77].map(latest).into() };
+    let request = ListOffsetsRequest { replica_id: -1, topics: vec![topic], ..Default::default() };
+    let response = list_offsets::handle(&node.replicas, 11, request);
+    let found = response.topics[0].partitions.iter();
+    let found: Vec<_> =
+        found.map(|it| (it.partition_index, ErrorCode(it.error_code), it.offset)).collect();
+    let expected = [
+        (77, ErrorCode::INVALID_REQUEST, -1),
+        (0, ErrorCode::NONE, 2),
+        (99, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, -1),
+    ];
+    assert_eq!(found, expected);
+}
+
 /// Kafka 4.2.0 checks the leader epoch and the leader for each of the special timestamps.
 #[tokio::test]
 async fn a_follower_lists_offsets_only_for_debugging_tools() {

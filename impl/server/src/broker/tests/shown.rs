@@ -16,7 +16,7 @@ fn partition(image: &mut Image) -> controller::Partition {
 }
 
 fn view(image: &Image, version: i16) -> View<'_> {
-    View { image, listener: "PLAINTEXT", version, topic_operations: 0 }
+    View::new(image, "PLAINTEXT", version, 0)
 }
 
 #[test]

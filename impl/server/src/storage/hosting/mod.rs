@@ -175,6 +175,18 @@ impl ReplicaManager {
         self.create_on_first_use(id, index)
     }
 
+    /// Returns each of these partitions of a topic, or `None` where it takes [`find`](Self::find)
+    /// to create it or to get the error. Looks up the topic only once.
+    pub(crate) fn find_existing(
+        &self,
+        topic: &str,
+        indexes: impl Iterator<Item = i32>,
+    ) -> Vec<Option<Arc<Partition>>> {
+        let topics = self.topics();
+        let hosted = topics.ids.get(topic).and_then(|id| topics.by_id.get(id));
+        indexes.map(|index| hosted?.partitions.get(&index).cloned()).collect()
+    }
+
     /// Returns the name of a topic of the cluster.
     pub(crate) fn topic_name(&self, topic: TopicRef<'_>) -> Option<Arc<str>> {
         let topics = self.topics();
