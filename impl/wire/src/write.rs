@@ -1,6 +1,7 @@
 //! Encodes values.
 //!
-//! As in `reader.rs`, the functions for single values are not inlined.
+//! As in `reader.rs`, the functions for single values are not inlined. The frequent ones use
+//! `extend_from_slice`, because the methods of `BufMut` call `memcpy` even for one byte.
 
 use bytes::{BufMut, BytesMut};
 
@@ -28,7 +29,7 @@ pub(crate) fn uvarint(buf: &mut BytesMut, mut value: u32) {
         buf.put_u8(value as u8 | 0x80);
         value >>= 7;
     }
-    buf.put_u8(value as u8);
+    buf.extend_from_slice(&[value as u8]);
 }
 
 /// Writes a length. The compact format stores the length plus 1, and 0 for null.
@@ -39,7 +40,7 @@ fn length(buf: &mut BytesMut, compact: bool, length: usize) -> Result<(), Encode
     if compact {
         uvarint(buf, value as u32 + 1);
     } else {
-        buf.put_i32(value);
+        buf.extend_from_slice(&value.to_be_bytes());
     }
     Ok(())
 }

@@ -5,8 +5,10 @@ use std::fmt;
 use std::io::{self, Read, Write};
 
 use bytes::Bytes;
+use libdeflater::{CompressionLvl, Compressor};
 
-use super::{BatchError, lz4};
+use super::output::Output;
+use super::{BatchError, lz4, zstandard};
 
 /// How the records of a batch are compressed: bits 0 to 2 of its attributes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,7 +66,10 @@ impl Compression {
             Self::None if body.len() > limit => Err(BatchError::TooLarge { limit }),
             Self::None => Ok(body),
             Self::Gzip => self.read(flate2::read::MultiGzDecoder::new(&body[..]), limit),
-            Self::Snappy => self.snappy(&body, limit),
+            Self::Snappy => {
+                let mut output = Output::default();
+                self.snappy(&body, &mut output, limit).map(|()| output.into_bytes())
+            }
             Self::Lz4 => self.read(lz4_flex::frame::FrameDecoder::new(&body[..]), limit),
             Self::Zstd => {
                 let decoder = zstd::stream::read::Decoder::with_buffer(&body[..]);
@@ -74,31 +79,39 @@ impl Compression {
     }
 
     /// Like [`decompress`](Self::decompress), but accepts only what the consumers of Java,
-    /// librdkafka, franz-go and Sarama all read completely.
-    pub(super) fn decompress_strictly(
+    /// librdkafka, franz-go and Sarama all read completely. `output` must be empty.
+    pub(super) fn decompress_strictly<'a>(
         self,
-        body: Bytes,
+        body: &'a [u8],
+        output: &'a mut Output,
         limit: usize,
-    ) -> Result<Bytes, BatchError> {
+    ) -> Result<&'a [u8], BatchError> {
         match self {
-            Self::Gzip => self.gzip_member(&body, limit),
-            Self::Lz4 => lz4::decompress(&body, limit).map(Bytes::from),
-            Self::Zstd if has_large_zstd_window(&body) => {
-                Err(self.error(&"a frame has a window of more than 128 MiB"))
-            }
-            Self::None | Self::Snappy | Self::Zstd => self.decompress(body, limit),
+            Self::None => {}
+            Self::Gzip => self.gzip_member(body, output, limit)?,
+            Self::Snappy => self.snappy(body, output, limit)?,
+            Self::Lz4 => lz4::decompress(body, output, limit)?,
+            Self::Zstd => zstandard::decompress(body, output, limit).map_err(|e| self.error(&e))?,
         }
+        let data = if self == Self::None { body } else { output.data() };
+        check_limit(data, limit).map(|()| data)
     }
 
     /// Decompresses exactly one member. librdkafka would skip the records in further ones.
-    fn gzip_member(self, mut body: &[u8], limit: usize) -> Result<Bytes, BatchError> {
+    fn gzip_member(
+        self,
+        mut body: &[u8],
+        output: &mut Output,
+        limit: usize,
+    ) -> Result<(), BatchError> {
         let mut decoder = flate2::bufread::GzDecoder::new(&mut body);
-        let data = self.read(&mut decoder, limit)?;
+        output.append_stream(&mut decoder, limit).map_err(|error| self.error(&error))?;
+        check_limit(output.data(), limit)?;
         let texts = decoder.header().map(|header| [header.filename(), header.comment()]);
         if texts.into_iter().flatten().flatten().any(|text| text.len() > MAX_GZIP_TEXT_BYTES) {
             return Err(self.error(&"the name or the comment in the header is too long"));
         }
-        if body.is_empty() { Ok(data) } else { Err(self.error(&"bytes follow the first member")) }
+        if body.is_empty() { Ok(()) } else { Err(self.error(&"bytes follow the first member")) }
     }
 
     /// Compresses `data` in the same format as Kafka's clients. `level` applies to gzip and
@@ -106,13 +119,7 @@ impl Compression {
     pub(super) fn compress(self, data: &[u8], level: Option<i32>) -> Result<Vec<u8>, BatchError> {
         let compressed = match self {
             Self::None => Ok(data.to_vec()),
-            Self::Gzip => {
-                let level = level.and_then(|level| u32::try_from(level).ok());
-                let level =
-                    level.map_or_else(flate2::Compression::default, flate2::Compression::new);
-                let mut encoder = flate2::write::GzEncoder::new(Vec::new(), level);
-                encoder.write_all(data).and_then(|()| encoder.finish())
-            }
+            Self::Gzip => compress_gzip(data, level),
             Self::Snappy => {
                 let mut out = [XERIAL_MAGIC, XERIAL_VERSIONS].concat();
                 let mut encoder = snap::raw::Encoder::new();
@@ -143,20 +150,13 @@ impl Compression {
     }
 
     fn read(self, decoder: impl Read, limit: usize) -> Result<Bytes, BatchError> {
-        let mut out = Vec::new();
-        let mut decoder = decoder.take((limit as u64).saturating_add(1));
-        decoder.read_to_end(&mut out).map_err(|error| self.error(&error))?;
-        if out.len() > limit {
-            return Err(BatchError::TooLarge { limit });
-        }
-        Ok(Bytes::from(out))
+        let data = read_up_to(decoder, limit).map_err(|error| self.error(&error))?;
+        check_limit(&data, limit).map(|()| data.into())
     }
 
-    fn snappy(self, body: &[u8], limit: usize) -> Result<Bytes, BatchError> {
-        let mut out = Vec::new();
+    fn snappy(self, body: &[u8], output: &mut Output, limit: usize) -> Result<(), BatchError> {
         if !body.starts_with(XERIAL_MAGIC) {
-            self.snappy_block(body, &mut out, limit)?;
-            return Ok(Bytes::from(out));
+            return self.snappy_block(body, output, limit);
         }
         let mut rest =
             body.get(XERIAL_HEADER..).ok_or_else(|| self.error(&"the header is cut off"))?;
@@ -165,47 +165,53 @@ impl Compression {
             let (length, after) = rest.split_first_chunk().ok_or_else(cut_off)?;
             let length = u32::from_be_bytes(*length) as usize;
             let block = after.get(..length).ok_or_else(cut_off)?;
-            self.snappy_block(block, &mut out, limit)?;
+            self.snappy_block(block, output, limit)?;
             rest = &after[length..];
         }
-        Ok(Bytes::from(out))
+        Ok(())
     }
 
-    /// Decompresses a raw block and appends it to `out`.
-    fn snappy_block(self, block: &[u8], out: &mut Vec<u8>, limit: usize) -> Result<(), BatchError> {
+    /// Decompresses a raw block and appends it to `output`.
+    fn snappy_block(
+        self,
+        block: &[u8],
+        output: &mut Output,
+        limit: usize,
+    ) -> Result<(), BatchError> {
         let length = snap::raw::decompress_len(block).map_err(|error| self.error(&error))?;
-        if length > limit - out.len() {
+        if length > limit - output.data().len() {
             return Err(BatchError::TooLarge { limit });
         }
         if length > block.len().saturating_mul(SNAPPY_RATIO) {
             return Err(self.error(&"the block says more bytes than it can hold"));
         }
-        let start = out.len();
-        out.resize(start + length, 0);
-        let written = snap::raw::Decoder::new()
-            .decompress(block, &mut out[start..])
-            .map_err(|error| self.error(&error))?;
-        out.truncate(start + written);
+        let decompress = |to: &mut [u8]| snap::raw::Decoder::new().decompress(block, to);
+        output.append(length, decompress).map_err(|error| self.error(&error))?;
         Ok(())
     }
 }
 
-/// Returns whether a frame declares a window above the default limit of libzstd, which itself does
-/// not check that of a small frame.
-fn has_large_zstd_window(mut frames: &[u8]) -> bool {
-    const SINGLE_SEGMENT: u8 = 0x20;
-    /// The descriptor of a window of 2^27 bytes.
-    const MAX_WINDOW: u8 = (27 - 10) << 3;
-    while let Ok(size @ 1..) = zstd::zstd_safe::find_frame_compressed_size(frames) {
-        if let [0x28, 0xB5, 0x2F, 0xFD, flags, window, ..] = *frames
-            && flags & SINGLE_SEGMENT == 0
-            && window > MAX_WINDOW
-        {
-            return true;
-        }
-        frames = frames.get(size..).unwrap_or_default();
-    }
-    false
+/// Reads `decoder` until it ends, or has returned more than `limit` bytes.
+pub(super) fn read_up_to(decoder: impl Read, limit: usize) -> io::Result<Vec<u8>> {
+    let mut data = Vec::new();
+    decoder.take((limit as u64).saturating_add(1)).read_to_end(&mut data)?;
+    Ok(data)
+}
+
+fn check_limit(data: &[u8], limit: usize) -> Result<(), BatchError> {
+    if data.len() > limit { Err(BatchError::TooLarge { limit }) } else { Ok(()) }
+}
+
+/// Compresses with libdeflate, which is faster than zlib. Its decoder is not used, because it skips
+/// checks that consumers make, such as that of the header's checksum.
+fn compress_gzip(data: &[u8], level: Option<i32>) -> io::Result<Vec<u8>> {
+    // Kafka's default level is -1.
+    let level = level.filter(|level| *level >= 0).and_then(|level| CompressionLvl::new(level).ok());
+    let mut compressor = Compressor::new(level.unwrap_or_default());
+    let mut member = vec![0; compressor.gzip_compress_bound(data.len())];
+    let size = compressor.gzip_compress(data, &mut member).map_err(io::Error::other)?;
+    member.truncate(size);
+    Ok(member)
 }
 
 /// Returns an LZ4 frame with the correct header checksum. Kafka before 0.10 computed it from the
@@ -237,6 +243,34 @@ impl fmt::Display for Compression {
 mod tests {
     use super::*;
 
+    fn strictly(codec: Compression, body: &[u8], limit: usize) -> Result<Vec<u8>, BatchError> {
+        Output::with_spare(|output| codec.decompress_strictly(body, output, limit).map(Vec::from))
+    }
+
+    #[test]
+    fn each_codec_has_an_exact_limit_with_a_reused_buffer() {
+        use Compression::{Gzip, Lz4, Snappy, Zstd};
+        for size in [200_000, 1, 65_536, 600_000, 100] {
+            let data: Vec<u8> = (size..2 * size).map(|at| (at % 251) as u8).collect();
+            for codec in [Compression::None, Gzip, Snappy, Lz4, Zstd] {
+                let (body, limit) = (codec.compress(&data, None).unwrap(), size - 1);
+                assert_eq!(strictly(codec, &body, limit), Err(BatchError::TooLarge { limit }));
+                assert!(strictly(codec, &body, size).unwrap() == data, "{codec}, {size} bytes");
+            }
+        }
+    }
+
+    #[test]
+    fn gzip_has_the_levels_of_kafka() {
+        let data = b"data".repeat(100);
+        let at = |level| Compression::Gzip.compress(&data, level).unwrap();
+        assert_eq!([at(None), at(Some(-1))], [at(Some(6)), at(Some(6))]);
+        assert_ne!(at(Some(1)), at(Some(9)));
+        for level in 1..=9 {
+            assert_eq!(strictly(Compression::Gzip, &at(Some(level)), 400).unwrap(), data);
+        }
+    }
+
     #[test]
     fn stored_batches_may_have_forms_that_producers_must_not_send() {
         let compress = |codec: Compression| codec.compress(b"data", None).unwrap();
@@ -252,9 +286,9 @@ mod tests {
             (Compression::Lz4, compress(Compression::Lz4).repeat(2)),
             (Compression::Zstd, [compress(Compression::Zstd), wide].concat()),
         ] {
-            assert_eq!(codec.decompress_strictly(compress(codec).into(), 4).unwrap(), "data");
+            assert_eq!(strictly(codec, &compress(codec), 4).unwrap(), b"data");
             assert!(codec.decompress(body.clone().into(), 99).unwrap().starts_with(b"data"));
-            let refused = codec.decompress_strictly(body.into(), 99);
+            let refused = strictly(codec, &body, 99);
             assert!(matches!(refused, Err(BatchError::Compressed(..))), "{codec}: {refused:?}");
         }
     }

@@ -1,8 +1,11 @@
 //! Reads the LZ4 frames that all consumers can read: exactly one complete frame of independent
 //! blocks. `lz4_flex` reads further forms, and ignores what follows a frame.
 
+use std::io::Write;
+
 use twox_hash::XxHash32;
 
+use super::output::Output;
 use super::{BatchError, Compression};
 
 const MAGIC: [u8; 4] = [0x04, 0x22, 0x4D, 0x18];
@@ -19,11 +22,14 @@ const MAX_RATIO: usize = 255;
 /// The number of literals with which a compressed block must end.
 const LAST_LITERALS: usize = 5;
 
-/// Decompresses a frame. Fails if the result is larger than `limit` bytes.
-pub(super) fn decompress(frame: &[u8], limit: usize) -> Result<Vec<u8>, BatchError> {
+/// Decompresses a frame into the empty `output`. Fails if the result exceeds `limit` bytes.
+pub(super) fn decompress(
+    frame: &[u8],
+    output: &mut Output,
+    limit: usize,
+) -> Result<(), BatchError> {
     let mut rest = frame;
     let Header { flags, max_block_bytes, content_size } = Header::read(&mut rest)?;
-    let mut data = Vec::new();
     while let size @ 1.. = u32::from_le_bytes(take(&mut rest)?) {
         let length = (size & !IS_STORED) as usize;
         require((1..=max_block_bytes).contains(&length), "a block has an invalid size")?;
@@ -32,20 +38,20 @@ pub(super) fn decompress(frame: &[u8], limit: usize) -> Result<Vec<u8>, BatchErr
             check_sum(&mut rest, block)?;
         }
         if size & IS_STORED == 0 {
-            append_block(&mut data, block, max_block_bytes)?;
+            append_block(output, block, max_block_bytes)?;
         } else {
-            data.extend_from_slice(block);
+            output.append(length, |mut to| to.write(block)).map_err(|e| invalid(&e.to_string()))?;
         }
-        if data.len() > limit {
+        if output.data().len() > limit {
             return Err(BatchError::TooLarge { limit });
         }
     }
+    let data = output.data();
     if flags & HAS_CONTENT_CHECKSUM != 0 {
-        check_sum(&mut rest, &data)?;
+        check_sum(&mut rest, data)?;
     }
     require(content_size.is_none_or(|size| size == data.len() as u64), "the size is wrong")?;
-    require(rest.is_empty(), "bytes follow the frame")?;
-    Ok(data)
+    require(rest.is_empty(), "bytes follow the frame")
 }
 
 struct Header {
@@ -70,12 +76,11 @@ impl Header {
     }
 }
 
-fn append_block(data: &mut Vec<u8>, block: &[u8], max_bytes: usize) -> Result<(), BatchError> {
-    let start = data.len();
-    data.resize(start + max_bytes.min(block.len() * MAX_RATIO), 0);
-    let written = lz4_flex::block::decompress_into(block, &mut data[start..]);
+fn append_block(output: &mut Output, block: &[u8], max_bytes: usize) -> Result<(), BatchError> {
+    let max_bytes = max_bytes.min(block.len() * MAX_RATIO);
+    let written = output.append(max_bytes, |to| lz4_flex::block::decompress_into(block, to));
     let written = written.map_err(|error| invalid(&error.to_string()))?;
-    data.truncate(start + written);
+    let data = output.data();
     // liblz4 refuses a match close to the end. Comparing the bytes is far cheaper than a second
     // pass over the block, and misses only a match that happens to repeat its own encoding.
     let last = &data[data.len() - written.min(LAST_LITERALS)..];
@@ -106,11 +111,14 @@ fn invalid(problem: &str) -> BatchError {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Write;
-
     use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 
     use super::*;
+
+    fn decompress(frame: &[u8], limit: usize) -> Result<Vec<u8>, BatchError> {
+        let mut output = Output::default();
+        super::decompress(frame, &mut output, limit).map(|()| output.data().to_vec())
+    }
 
     fn encode(info: FrameInfo, data: &[u8]) -> Vec<u8> {
         let mut encoder = FrameEncoder::with_frame_info(info, Vec::new());
@@ -144,6 +152,8 @@ mod tests {
             [header, block, end, end].concat(),
             [header, b"\0\0\0\x80", block, end].concat(),
             [header, b"\x01\0\0\0\0", block, end].concat(),
+            // A match at distance 0, which would show the earlier content of the buffer.
+            [header, b"\x0a\0\0\0\x1aa\0\0\x50hello", end].concat(),
             // A match, followed by one literal.
             [header, b"\x06\0\0\0\x1aa\x01\0\x10b", end].concat(),
         ] {

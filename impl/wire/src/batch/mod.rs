@@ -11,7 +11,9 @@ pub mod control;
 mod legacy;
 mod lz4;
 mod marker;
+mod output;
 mod record;
+mod zstandard;
 
 pub use builder::BatchBuilder;
 pub use compression::Compression;
@@ -20,6 +22,8 @@ pub use marker::marker_batch;
 pub use record::{Header, Headers, Record, RecordIter, Records, Validated};
 
 use bytes::{Bytes, BytesMut};
+
+use output::Output;
 
 /// Size of a batch without records in bytes.
 pub const HEADER_SIZE: usize = 61;
@@ -397,9 +401,10 @@ impl Batch {
         if count <= 0 || last_offset_delta != count - 1 {
             return Err(BatchError::OffsetRange { count, last_offset_delta });
         }
-        let body = self.bytes.slice(HEADER_SIZE..);
-        let data = self.header.compression()?.decompress_strictly(body, limit)?;
-        Records::new(self.header, data).validate()
+        let (codec, body) = (self.header.compression()?, &self.bytes[HEADER_SIZE..]);
+        Output::with_spare(|output| {
+            Validated::new(&self.header, codec.decompress_strictly(body, output, limit)?)
+        })
     }
 }
 

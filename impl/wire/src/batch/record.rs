@@ -68,8 +68,7 @@ impl Records {
 
     /// Iterates over the records. Ends after an error.
     pub fn iter(&self) -> RecordIter<'_> {
-        let left = self.header.record_count.max(0) as usize;
-        RecordIter { header: &self.header, index: 0, left, rest: Cursor(&self.data) }
+        RecordIter::new(&self.header, &self.data)
     }
 
     /// Returns `bytes`, which must be part of a record of this batch, as a slice that keeps the
@@ -91,16 +90,19 @@ impl Records {
             None => Ok(()),
         }
     }
+}
 
-    pub(super) fn validate(&self) -> Result<Validated, BatchError> {
-        let mut seen = Validated {
+impl Validated {
+    /// Validates the decompressed records of a batch.
+    pub(super) fn new(header: &BatchHeader, data: &[u8]) -> Result<Self, BatchError> {
+        let mut seen = Self {
             max_timestamp: i64::MIN,
             max_timestamp_offset_delta: 0,
             min_timestamp: i64::MAX,
             all_keyed: true,
-            size: self.data.len(),
+            size: data.len(),
         };
-        for (index, record) in self.iter().enumerate() {
+        for (index, record) in RecordIter::new(header, data).enumerate() {
             let record = record?;
             if record.offset_delta as usize != index {
                 return Err(BatchError::Record {
@@ -161,6 +163,10 @@ impl<'a> Iterator for RecordIter<'a> {
 type WithBytes<'a> = (Record<'a>, &'a [u8], &'a [u8]);
 
 impl<'a> RecordIter<'a> {
+    fn new(header: &'a BatchHeader, data: &'a [u8]) -> Self {
+        Self { header, index: 0, left: header.record_count.max(0) as usize, rest: Cursor(data) }
+    }
+
     /// The same as `next`, but also returns the bytes.
     pub(super) fn next_with_bytes(&mut self) -> Option<Result<WithBytes<'a>, BatchError>> {
         let bytes = self.rest.0;
