@@ -73,6 +73,11 @@ impl Removals {
         Ok(())
     }
 
+    /// Returns whether large files await their next step.
+    pub(in crate::storage) fn has_due(&self) -> bool {
+        !lock(&self.due).is_empty()
+    }
+
     /// Removes the due directories without large files, and takes one step with the other removals.
     /// While `is_scarce`, a step is a whole file. Returns the time for the next call. Blocks.
     pub(in crate::storage) fn remove_due(

@@ -138,15 +138,27 @@ impl ReplicaManager {
                 return;
             }
             partition.clean(now, before);
+            self.free_scarce_space();
         }
+    }
+
+    /// Completes due removals while a disk needs their space, which cannot wait for the end of a
+    /// long job. Blocks.
+    fn free_scarce_space(&self) {
+        let is_open = || !self.closed.load(Ordering::Acquire);
+        while is_open() && self.cluster.removals.has_due() && self.is_space_scarce() {
+            self.remove_due();
+        }
+    }
+
+    /// The log directories share the removals, so a full one must not wait behind the others.
+    fn is_space_scarce(&self) -> bool {
+        self.directories.iter().any(|it| !it.is_offline() && it.space.is_scarce())
     }
 
     /// Continues to remove deleted files. Returns the time at which to call it again. Blocks.
     pub(crate) fn remove_due(&self) -> Option<Instant> {
-        // The log directories share the queue, so a full one must not wait behind the others.
-        let is_scarce =
-            || self.directories.iter().any(|it| !it.is_offline() && it.space.is_scarce());
-        self.cluster.removals.remove_due(Instant::now(), &is_scarce)
+        self.cluster.removals.remove_due(Instant::now(), &|| self.is_space_scarce())
     }
 
     /// Runs `work` like a periodic job: a shutdown waits for it, and it does not run after one.
