@@ -1,11 +1,12 @@
 //! Removes the files of deleted partitions and segments.
 //!
 //! While a file system frees a large file, appends to other files may wait for it. Large files are
-//! therefore shortened in steps first. They keep their names, which end in `.deleted` or are in a
-//! `-delete` directory, so the next start removes what a stop or a crash has left.
+//! therefore shortened in steps first. Their names end in `.deleted`, or they are in a `-delete`
+//! directory, so the next start removes what a stop or a crash has left.
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -30,6 +31,10 @@ const MAX_PACED: Duration = Duration::from_mins(1);
 const MAX_READER_WAIT: Duration = Duration::from_secs(3);
 /// Maximum number of due removals at which the file of a segment is still added to them.
 const MAX_DUE: usize = 10_000;
+/// Maximum number of directories for one call, which delays checkpoints and a stop.
+const MAX_DIRECTORIES: usize = 64;
+/// The offset in the name of the first queued segment. No log reaches it.
+const FIRST_QUEUED: u64 = 9_000_000_000_000_000_000;
 
 /// The pending removals of all log directories.
 #[derive(Debug, Default)]
@@ -38,6 +43,8 @@ pub(in crate::storage) struct Removals {
     delayed: Mutex<Vec<(Instant, PathBuf)>>,
     /// The removals with large files, oldest first.
     due: Mutex<VecDeque<Removal>>,
+    /// The number of segments that were ever queued.
+    queued: AtomicU64,
     /// Notified when a removal is added.
     pub(in crate::storage) more: Arc<Notify>,
 }
@@ -67,7 +74,13 @@ impl Removals {
         if !is_large_segment(path) || is_scarce() || lock(&self.due).len() >= MAX_DUE {
             return disk::remove(path);
         }
-        let large_files = vec![path.to_owned()];
+        // The next compaction reuses the name, for a file that must not be shortened yet.
+        let offset = FIRST_QUEUED + self.queued.fetch_add(1, Ordering::Relaxed);
+        let queued = path.with_file_name(format!("{offset:020}.log.deleted"));
+        if disk::rename(path, &queued).is_err() {
+            return disk::remove(path);
+        }
+        let large_files = vec![queued];
         lock(&self.due).push_back(Removal { due_at: Instant::now(), large_files, directory: None });
         self.more.notify_one();
         Ok(())
@@ -85,10 +98,17 @@ impl Removals {
         now: Instant,
         is_scarce: &dyn Fn() -> bool,
     ) -> Option<Instant> {
-        let directories: Vec<_> =
-            lock(&self.delayed).extract_if(.., |(at, _)| *at <= now).collect();
+        let directories: Vec<_> = lock(&self.delayed)
+            .extract_if(.., |(at, _)| *at <= now)
+            .take(MAX_DIRECTORIES)
+            .collect();
         for (due_at, path) in directories {
-            let large_files = large_files_in(&path).unwrap_or_default();
+            let large_files = large_files_in(&path).unwrap_or_else(|error| {
+                if !error.is_not_found() {
+                    tracing::warn!("{error}. Removing {} at once", path.display());
+                }
+                Vec::new()
+            });
             let rest = Removal { due_at, large_files, directory: Some(path) }.unless_finished();
             lock(&self.due).extend(rest);
         }
@@ -174,18 +194,41 @@ mod tests {
         path
     }
 
+    fn lengths_in(directory: &Path) -> Vec<u64> {
+        let names = disk::list(directory).unwrap().into_iter();
+        names.map(|name| disk::len(&directory.join(name)).unwrap()).collect()
+    }
+
+    #[test]
+    fn a_later_file_with_the_name_of_a_queued_one_remains() {
+        let (directory, removals) = (tempfile::tempdir().unwrap(), Removals::default());
+        removals.remove_file(&segment_in(directory.path()), &|| false).unwrap();
+        segment_in(directory.path());
+        while removals.remove_due(Instant::now(), &|| false).is_some() {}
+        assert_eq!(lengths_in(directory.path()), [LEN]);
+    }
+
+    #[test]
+    fn a_file_that_has_vanished_leaves_the_queue() {
+        let (directory, removals) = (tempfile::tempdir().unwrap(), Removals::default());
+        removals.remove_file(&segment_in(directory.path()), &|| false).unwrap();
+        drop(directory);
+        removals.remove_due(Instant::now(), &|| false);
+        assert!(!removals.has_due());
+    }
+
     #[test]
     fn scarce_space_is_freed_at_once() {
         let (directory, removals) = (tempfile::tempdir().unwrap(), Removals::default());
         let path = segment_in(directory.path());
         removals.remove_file(&path, &|| true).unwrap();
-        assert!(!path.exists());
+        assert!(lengths_in(directory.path()).is_empty());
 
         removals.remove_file(&segment_in(directory.path()), &|| false).unwrap();
-        assert!(path.exists());
+        assert_eq!(lengths_in(directory.path()), [LEN]);
         let now = Instant::now();
         assert_eq!(removals.remove_due(now, &|| true), Some(now));
-        assert!(!path.exists());
+        assert!(lengths_in(directory.path()).is_empty());
     }
 
     #[test]
@@ -196,9 +239,9 @@ mod tests {
             removals.remove_file(&path, &|| false).unwrap();
             while let Some(next) = removals.remove_due(now, &|| false) {
                 assert_eq!(next >= now + MIN_PAUSE, delay.is_zero());
-                assert_eq!(disk::len(&path).unwrap_or_default() % STEP_BYTES, 0);
+                assert!(lengths_in(directory.path()).iter().all(|len| len % STEP_BYTES == 0));
             }
-            assert!(!path.exists());
+            assert!(lengths_in(directory.path()).is_empty());
         }
     }
 
