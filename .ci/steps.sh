@@ -96,6 +96,7 @@ gate_searches() {
     small_search quota large-batch-is-refused
     small_search sender renumbers-written-batches
     small_search connection group-passes-acks-zero
+    small_search fetch-session loses-wake-up
     small_search levels places-on-cordoned
     small_search share aborted-fill-window --offsets 2 --members 1
     small_search share-group reset-repeats-epoch
@@ -206,6 +207,8 @@ optimized_searches() {
     step 'mutants of producers' mutants sender
     step 'model connection' model connection
     step 'mutants of connections' mutants connection
+    step 'model fetch-session' model fetch-session --records 2
+    step 'mutants of fetch sessions' mutants fetch-session
     step 'model levels' model levels
     step 'model levels, two controllers' model levels --directories 1 --controllers 2
     step 'mutants of levels' mutants levels

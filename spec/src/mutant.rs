@@ -14,6 +14,7 @@ pub(crate) mod names {
     pub(crate) use crate::connection::mutant::Mutant::*;
     pub(crate) use crate::controller::mutant::Mutant::*;
     pub(crate) use crate::coordinator::mutant::Mutant::*;
+    pub(crate) use crate::fetch_session::mutant::Mutant::*;
     pub(crate) use crate::group::mutant::Mutant::*;
     pub(crate) use crate::moves::mutant::Mutant::*;
     pub(crate) use crate::partition::mutant::Mutant::*;

@@ -33,6 +33,7 @@ MODELS = {
     "quota": "--mutant lower-quota-pauses-for-long",
     "sender": "--mutant never-splits --faults 1",
     "connection": "--mutant ready-response-overtakes",
+    "fetch-session": "--mutant loses-wake-up",
     "levels": "--mutant former-report-is-stored --directories 1",
     "share": "--mutant any-member-acknowledges --offsets 1 --faults 0",
     "share-group": "--mutant resets-with-members --changes 2 --faults 0",

@@ -27,6 +27,7 @@ SMALL_BOUNDS = {
     "quota": "--connections 1",
     "sender": "--records 3 --faults 1",
     "connection": "--requests 2",
+    "fetch-session": "--records 1",
     "levels": "--directories 1",
     "share": "--offsets 1 --members 1 --faults 1",
     "share-group": "--changes 3 --faults 0",

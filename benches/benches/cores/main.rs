@@ -10,6 +10,7 @@ mod cluster;
 mod connection;
 mod controller;
 mod coordinator;
+mod fetch_session;
 mod group;
 mod lifecycle;
 mod partition;
@@ -44,6 +45,7 @@ criterion_group! {
         coordinator::bench,
         sender::bench,
         connection::bench,
+        fetch_session::bench,
         sasl::bench,
         authorizer::bench,
         quota::bench,

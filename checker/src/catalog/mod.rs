@@ -15,6 +15,7 @@ mod client;
 mod cluster;
 mod connection;
 mod coordinator;
+mod fetch_session;
 mod group;
 mod kraft_tla;
 mod levels;
@@ -81,6 +82,7 @@ pub static ALL: &[Model] = &[
     quota::MODEL,
     sender::MODEL,
     connection::MODEL,
+    fetch_session::MODEL,
     levels::MODEL,
     share::MODEL,
     share_group::MODEL,

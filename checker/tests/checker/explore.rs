@@ -274,7 +274,7 @@ fn stateright_shows_a_violating_state_before_its_search() {
 #[test]
 fn the_steps_on_a_page_differ() {
     for model in
-        "quorum quorum-accidents group partition lifecycle broker cluster transaction client cleanup repair tiering moves coordinator authorizer sasl quota sender connection levels share share-group streams-group kraft-tla"
+        "quorum quorum-accidents group partition lifecycle broker cluster transaction client cleanup repair tiering moves coordinator authorizer sasl quota sender connection fetch-session levels share share-group streams-group kraft-tla"
             .split(' ')
     {
         let explorer = Explorer::start(&format!("{model} --threads 1 --memory 1KiB"));

@@ -2,6 +2,8 @@
 
 use std::mem;
 
+use kraftig_mutable::mutable;
+
 /// The partitions that the next check of a session reads. Each is identified by its *place*, a
 /// number from 0.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -17,6 +19,7 @@ pub(crate) struct Place {
     pub(crate) is_subscribed: bool,
 }
 
+#[mutable]
 impl Agenda {
     /// Extends the agenda to this number of places. The new ones are active.
     pub fn grow_to(&mut self, count: u32) {
@@ -69,6 +72,7 @@ impl Agenda {
 /// Returns whether a subscription comes too late. A partition counts its changes: it had `at_read`
 /// when the session read it, and has `now`.
 #[inline]
+#[mutable]
 pub fn has_missed(at_read: u32, now: u32) -> bool {
     at_read != now
 }
@@ -97,6 +101,7 @@ pub enum Subscriber {
     },
 }
 
+#[mutable]
 impl Change {
     /// Returns whether a subscriber is notified. Otherwise it keeps its subscription.
     #[inline]

@@ -18,8 +18,15 @@
 //! The leader of an idle partition does not see the fetches of its follower. The session stores the
 //! time of the last one for all partitions, and [`seen_while_idle`] derives the lag from that.
 
+#[cfg(feature = "mutants")]
+pub mod mutant;
+
 mod agenda;
 mod idle;
+#[cfg(all(test, not(feature = "model")))]
+mod tests;
 
+#[cfg(feature = "model")]
+pub(crate) use agenda::Place;
 pub use agenda::{Agenda, Change, Subscriber, has_missed};
 pub use idle::{Visit, follower_may_idle, needs_lag_check, seen_while_idle, stays_idle};

@@ -15,6 +15,7 @@ pub mod client;
 pub mod cluster;
 pub mod connection;
 pub mod coordinator;
+pub mod fetch_session;
 pub mod group;
 pub mod kraft_tla;
 pub mod levels;

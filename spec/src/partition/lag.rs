@@ -3,7 +3,7 @@
 use crate::types::Offset;
 
 /// The fetches of a replica in the current leader epoch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Seen {
     /// The log end offset of the replica at its last fetch.
     pub end: Offset,
