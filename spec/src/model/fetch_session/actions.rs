@@ -158,13 +158,16 @@ impl State {
 
     fn compare(&mut self) -> Option<()> {
         let follower = self.follower.as_mut()?;
-        let was_idle = follower.is_idle;
-        follower.end_idling(&self.session);
-        let (end, leader_end) = (offset(self.session.offset), offset(self.partition.end));
-        follower.seen = follower.seen.fetched(end, leader_end, NOW_MS);
-        if was_idle {
-            // The leader does not distinguish this fetch from a late one of another session.
-            self.notify(Change::Other);
+        // A fetch that has waited no longer shows that the follower is alive.
+        if self.session.is_first_check {
+            let was_idle = follower.is_idle;
+            follower.end_idling(&self.session);
+            let (end, leader_end) = (offset(self.session.offset), offset(self.partition.end));
+            follower.seen = follower.seen.fetched(end, leader_end, NOW_MS);
+            if was_idle {
+                // The leader does not distinguish this fetch from a late one of another session.
+                self.notify(Change::Other);
+            }
         }
         self.step_leader();
         self.session.needs_comparison = false;

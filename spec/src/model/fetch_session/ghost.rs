@@ -42,7 +42,7 @@ impl Ghost {
             Action::Read { .. } => self.unread = Unread::Nothing,
             Action::Open(Client::Follower) => lag.may_be_caught_up = true,
             Action::Fetch { .. } => lag.has_arrived = is_follower,
-            Action::Compare => lag.record_position(before),
+            Action::Compare if before.session.is_first_check => lag.record_position(before),
             Action::StoreTime => {
                 lag.record_position(before);
                 lag.is_caught_up |= lag.has_arrived && !before.is_behind();
