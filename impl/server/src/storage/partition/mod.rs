@@ -501,7 +501,6 @@ impl State {
 
     fn apply_effects(&mut self, partition: &Partition, effects: &[Effect]) {
         for effect in effects {
-            self.delayed.complete(&self.replica, *effect);
             match effect {
                 Effect::HighWatermark(_) => partition.notify(Change::Commit),
                 Effect::Leads => {
@@ -519,6 +518,9 @@ impl State {
                 | Effect::StorePurged(_)
                 | Effect::Answer(_) => {}
             }
+            // After the notification: a fetch that follows the acknowledgement must not skip this
+            // partition as idle.
+            self.delayed.complete(&self.replica, *effect);
         }
     }
 }
