@@ -130,6 +130,23 @@ impl Replica {
         client.call(7, &request).await.topics[0].partitions[0].offset
     }
 
+    /// Writes while the partition is idle in the session of a consumer, which then fetches again.
+    pub(crate) async fn write_while_idle(self) {
+        let mut client = Client::connect(self.address).await;
+        let mut request = requests::fetch(self.topic, 0, self.log_end().await);
+        request.session_epoch = 0;
+        request.session_id = client.call(12, &request).await.session_id;
+        request.topics.clear();
+        // The second write shows the replay that the notifications of the first one are complete.
+        for writes in [0, 2] {
+            for _ in 0..writes {
+                assert_eq!(self.write(Batch::Plain, -1).await, ErrorCode::NONE);
+            }
+            request.session_epoch += 1;
+            client.call(12, &request).await;
+        }
+    }
+
     /// Reads each offset as each kind of consumer. The replay checks the responses.
     pub(crate) async fn read_all(self) {
         let (mut client, end) = (Client::connect(self.address).await, self.log_end().await);

@@ -11,7 +11,7 @@ use crate::Deviation;
 use crate::partition::History;
 
 /// What the rest of a response means for one of its partitions.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(super) struct OtherPartitions {
     /// Whether a partition has records. The others may then lack theirs.
     has_records: bool,

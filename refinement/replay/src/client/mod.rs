@@ -55,6 +55,9 @@ deviations! {
     /// A consumer that may read a batch gets records or an error, unless the response has records
     /// of another partition.
     FetchHasRecords,
+    /// A response in a fetch session omits a partition only if its replica serves the reader, and
+    /// has the high watermark and the log start offset that the session has last sent.
+    OmittedIsUnchanged,
     /// A consumer gets an empty batch only if no visible one with records follows. It is then the
     /// last visible batch, and no control batch.
     ConsumerAdvances,

@@ -12,7 +12,7 @@ use kraftig_spec::types::{Epoch, NodeId, Offset};
 use kraftig_wire::ErrorCode;
 
 use super::consumers::{OtherPartitions, check_header, check_nothing};
-use super::sessions::Sessions;
+use super::sessions::{Positions, Sent, Sessions, is_incremental};
 use super::timeline::{Context, Moment, Offsets, Time, Timeline, any_passes};
 use super::{Rule, without_request};
 use crate::Deviation;
@@ -103,7 +103,7 @@ impl Reads {
             if !has_offsets && !is_out_of_range {
                 continue;
             }
-            let position = positions.as_ref().and_then(|all| all.get(partition)).copied();
+            let position = positions.as_ref().and_then(|all| all.get(partition)).map(|it| it.0);
             if position.is_none() && positions.is_some() {
                 let why = format!("the response has {partition:?}, which is not requested");
                 return Err(Rule::ReadIsFromLog.broken(why));
@@ -116,7 +116,15 @@ impl Reads {
             })?;
             checked += 1;
         }
-        if let (Ok(id), Some(positions)) = (response.session, positions) {
+        if let (Ok(id), Some(mut positions)) = (response.session, positions) {
+            if is_incremental(&request, id) {
+                check_omitted(context, since, reader, &positions, response)?;
+            }
+            for (partition, read) in &response.reads {
+                if let Some((_, sent)) = positions.get_mut(partition) {
+                    *sent = Sent::of(read);
+                }
+            }
             self.sessions.put(id, &request, positions);
         }
         Ok(checked)
@@ -265,6 +273,49 @@ impl Query {
         // Without a position, the first batch may begin before the log.
         check_aborted(running, from.max(offsets.start), batches.end, &served.aborted)
     }
+}
+
+/// Checks the partitions of a session that an incremental response omits.
+fn check_omitted(
+    context: &Context<'_>,
+    since: Time,
+    reader: Reader,
+    positions: &Positions,
+    response: &FetchResponse,
+) -> Result<(), Deviation> {
+    let rule = Rule::OmittedIsUnchanged;
+    // A follower gets no records while they are throttled or verified, which no trace shows.
+    let expects_records = response.reads.is_empty() && reader.isolation != Isolation::None;
+    let check = |moment: &Moment, running: &Running, (position, sent): (Position, Sent)| {
+        let (offsets, history) = (moment.offsets, &running.batches);
+        let Offsets { high_watermark, start: log_start, .. } = offsets;
+        let serves = moment.replica.serves(reader, position.leader_epoch);
+        let is_sent = sent == Sent::Unknown || sent == Sent::Offsets { high_watermark, log_start };
+        rule.require(serves.is_ok() && is_sent, || {
+            format!(
+                "a response omits it after {sent:?}; the replica has {offsets:?}, and the core \
+                 returns {serves:?} for {reader:?} at {position:?}"
+            )
+        })?;
+        let stable = offsets.stable.filter(|it| it.is_exact).map_or(log_start, |it| it.at_most);
+        let visible = position.offset..reader.isolation.visible_end(ends(offsets, stable));
+        if expects_records && !visible.is_empty() && offsets.generation == history.generation() {
+            check_nothing(history, visible, OtherPartitions::default())?;
+        }
+        Ok(())
+    };
+    let returned: HashSet<_> = response.reads.iter().map(|(partition, _)| partition).collect();
+    let omitted = positions.iter().filter(|(partition, _)| !returned.contains(partition));
+    let results = omitted.map(|(partition, state)| {
+        context.check(partition, rule, |timeline, running| {
+            let moments = timeline.since_notified(since).iter().rev();
+            any_passes(moments.map(|moment| check(moment, running, *state)), || {
+                rule.broken("the replica has no log")
+            })
+        })
+    });
+    // The report must not depend on the order of the map.
+    results.filter_map(Result::err).min_by(|a, b| a.why.cmp(&b.why)).map_or(Ok(()), Err)
 }
 
 /// Checks a response to a replica that repairs its log. A replica in any role sends its

@@ -59,6 +59,8 @@ pub(super) struct Timeline {
     moments: Vec<Moment>,
     /// The time from which on it has no log, because it is closed or deleted.
     ended: Option<Time>,
+    /// The steps before which the driver has notified the fetch sessions of all earlier changes.
+    notified: Vec<Time>,
     pub(super) markers: Vec<AppendedMarker>,
     /// The decisions about fetches of followers.
     pub(super) answers: Vec<(Time, Fetch, Answer)>,
@@ -76,7 +78,23 @@ impl Timeline {
         &self.moments[self.moments.partition_point(|it| it.time <= time).saturating_sub(1)..]
     }
 
+    /// Like [`since`](Self::since), with the earlier states that a fetch session may still assume.
+    ///
+    /// A driver traces a change and then notifies the sessions, both under the partition's lock. A
+    /// session skips an idle partition without that lock, so it may respond between the two. Only
+    /// a step for which the lock was acquired again shows that the notification is complete.
+    pub(super) fn since_notified(&self, time: Time) -> &[Moment] {
+        let earlier = &self.notified[..self.notified.partition_point(|it| *it <= time)];
+        self.since(earlier.last().map_or(0, |step| step - 1))
+    }
+
     fn add_step(&mut self, time: Time, step: &Step) {
+        if matches!(
+            step.event,
+            Event::Fetch(_) | Event::Fetched(_) | Event::Known(_) | Event::Altered(_)
+        ) {
+            self.notified.push(time);
+        }
         let Event::Fetch(fetch) = step.event else { return };
         self.answers.extend(step.effects.iter().find_map(|effect| match effect {
             Effect::Answer(answer) => Some((time, fetch, *answer)),

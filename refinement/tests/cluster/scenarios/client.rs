@@ -205,6 +205,7 @@ async fn follower_catches_up(cluster: &mut Cluster) {
     }
     assert_eq!(successor.end(OPEN, 1, false).await, OK);
     successor.read_all().await;
+    successor.write_while_idle().await;
 }
 
 /// A former leader has uncommitted records. Its successor has written and deleted others at their

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use kraftig_mutable::mutable;
 use kraftig_spec::fetch_session::Agenda;
 use kraftig_spec::types::NodeId;
 
@@ -59,6 +60,7 @@ impl Watched {
     }
 }
 
+#[mutable]
 impl Watch {
     /// Creates the watch for the first request of a session.
     pub(super) fn new(places: u32, conditions: Conditions) -> Self {
