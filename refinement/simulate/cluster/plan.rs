@@ -11,6 +11,8 @@ use super::workloads::Workload;
 const MAX_DISKS: usize = 8;
 const MAX_DELAY_MS: u64 = 1000;
 const MAX_FAULTS_MS: u64 = 3_600_000;
+/// One seed of this many without damage and an administrator has [`Workload::Idle`] in addition.
+const SEEDS_PER_IDLE: u8 = 8;
 
 /// What the user has chosen for all seeds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +41,7 @@ pub struct Plan {
 
 impl Plan {
     pub fn new(seed: u64, choices: &Choices) -> Self {
-        let settings = Settings::new(choices, &mut random(seed, "settings"));
+        let mut settings = Settings::new(choices, &mut random(seed, "settings"));
         if settings.has_mishaps {
             let faults = nemesis::mishaps(&settings, &mut random(seed, "faults"));
             return Self { seed, settings, faults };
@@ -47,6 +49,15 @@ impl Plan {
         let mut faults = nemesis::plan(&settings, &mut random(seed, "faults"));
         nemesis::add_special(&mut faults, &settings, seed);
         nemesis::add_damage(&mut faults, &settings, seed);
+        // No fault waits for its rare writes. Its partitions would attract most of the damage and
+        // of the reassignments.
+        if choices.workloads.is_none()
+            && !settings.has_damage
+            && !settings.workloads.contains(&Workload::Admin)
+            && random(seed, "idle partitions").u8(..SEEDS_PER_IDLE) == 0
+        {
+            settings.workloads.push(Workload::Idle);
+        }
         Self { seed, settings, faults }
     }
 

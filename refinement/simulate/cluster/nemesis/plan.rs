@@ -312,7 +312,7 @@ fn traffic_of(workload: Workload) -> &'static [Traffic] {
         TransactionEnd, TransactionStart,
     };
     match workload {
-        Workload::Records | Workload::Cleanup => &[Produce],
+        Workload::Records | Workload::Cleanup | Workload::Idle => &[Produce],
         Workload::Transactions => {
             &[Produce, TransactionStart, TransactionEnd, TransactionEnd, Markers, Markers]
         }

@@ -10,6 +10,7 @@ pub mod elections;
 mod fetches;
 pub mod groups;
 mod health;
+mod idle;
 pub mod metadata;
 mod mishaps;
 pub mod records;
@@ -36,11 +37,12 @@ pub(super) use metadata::observe_replication;
 pub(super) use mishaps::{LOST as LOST_BY_MISHAPS, Loss, Mishaps};
 
 /// The name and the sentence of each rule of the histories, by subject.
-pub const RULES: [(&str, &[(&str, &str)]); 12] = [
+pub const RULES: [(&str, &[(&str, &str)]); 13] = [
     ("Elections of the quorum", elections::RULES),
     ("Metadata", metadata::RULES),
     ("Records", records::RULES),
     ("Responses to consumers", fetches::RULES),
+    ("Idle partitions", idle::RULES),
     ("Compaction and deletion", cleanup::RULES),
     ("Damage", damage::RULES),
     ("Mishaps", mishaps::RULES),
@@ -75,6 +77,8 @@ pub enum Workload {
     Streams,
     /// Keys and tombstones, or `DeleteRecords`, with faults of their own.
     Cleanup,
+    /// Many partitions that mostly rest, and consumers with fetch sessions.
+    Idle,
 }
 
 impl Workload {
@@ -110,6 +114,7 @@ impl Workload {
             Self::Shares => context.spawn("shares", shares::run(own)),
             Self::Streams => context.spawn("streams", groups::streams::run(own)),
             Self::Cleanup => context.spawn("cleanup", cleanup::run(own)),
+            Self::Idle => context.spawn(idle::NAME, idle::run(own)),
         }
         .process
     }
