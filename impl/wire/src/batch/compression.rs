@@ -5,7 +5,6 @@ use std::fmt;
 use std::io::{self, Read, Write};
 
 use bytes::Bytes;
-use libdeflater::{CompressionLvl, Compressor};
 
 use super::output::Output;
 use super::{BatchError, lz4, zstandard};
@@ -119,7 +118,13 @@ impl Compression {
     pub(super) fn compress(self, data: &[u8], level: Option<i32>) -> Result<Vec<u8>, BatchError> {
         let compressed = match self {
             Self::None => Ok(data.to_vec()),
-            Self::Gzip => compress_gzip(data, level),
+            Self::Gzip => {
+                let level = level.and_then(|level| u32::try_from(level).ok());
+                let level =
+                    level.map_or_else(flate2::Compression::default, flate2::Compression::new);
+                let mut encoder = flate2::write::GzEncoder::new(Vec::new(), level);
+                encoder.write_all(data).and_then(|()| encoder.finish())
+            }
             Self::Snappy => {
                 let mut out = [XERIAL_MAGIC, XERIAL_VERSIONS].concat();
                 let mut encoder = snap::raw::Encoder::new();
@@ -200,18 +205,6 @@ pub(super) fn read_up_to(decoder: impl Read, limit: usize) -> io::Result<Vec<u8>
 
 fn check_limit(data: &[u8], limit: usize) -> Result<(), BatchError> {
     if data.len() > limit { Err(BatchError::TooLarge { limit }) } else { Ok(()) }
-}
-
-/// Compresses with libdeflate, which is faster than zlib. Its decoder is not used, because it skips
-/// checks that consumers make, such as that of the header's checksum.
-fn compress_gzip(data: &[u8], level: Option<i32>) -> io::Result<Vec<u8>> {
-    // Kafka's default level is -1.
-    let level = level.filter(|level| *level >= 0).and_then(|level| CompressionLvl::new(level).ok());
-    let mut compressor = Compressor::new(level.unwrap_or_default());
-    let mut member = vec![0; compressor.gzip_compress_bound(data.len())];
-    let size = compressor.gzip_compress(data, &mut member).map_err(io::Error::other)?;
-    member.truncate(size);
-    Ok(member)
 }
 
 /// Returns an LZ4 frame with the correct header checksum. Kafka before 0.10 computed it from the
