@@ -96,6 +96,9 @@ async fn a_waiting_follower_receives_a_new_high_watermark() {
                 .await
                 .response
         };
+        // Its first fetch reports a log start offset, which wakes all sessions.
+        let third = || ReplicaState { replica_id: 3, replica_epoch: 5 };
+        send(FetchRequest { replica_state: third(), ..replica_request(0, -1) }).await;
         let first = FetchRequest { session_epoch: 0, ..replica_request(0, -1) };
         let session_id = send(first).await.session_id;
         let at_end = replica_request(3, LEADER_EPOCH);
@@ -103,8 +106,7 @@ async fn a_waiting_follower_receives_a_new_high_watermark() {
             FetchRequest { session_id, session_epoch: 1, max_wait_ms: i32::MAX, ..at_end.clone() };
         let mut waiting = pin!(send(next));
         assert!(tokio::time::timeout(delay, &mut waiting).await.is_err());
-        let replica_state = ReplicaState { replica_id: 3, replica_epoch: 5 };
-        send(FetchRequest { replica_state, ..at_end }).await;
+        send(FetchRequest { replica_state: third(), ..at_end }).await;
         assert_eq!(soon(waiting).await.responses[0].partitions[0].high_watermark, 3);
     }
 }
