@@ -19,7 +19,7 @@ const PARTITION_BYTES: usize = size_of::<CachedPartition>() + size_of::<u32>();
 /// A session keeps the places of at least this many forgotten partitions, or of as many as it has
 /// others. A consumer forgets a partition while it processes its records, and then adds it again.
 const MIN_KEPT_PLACES: usize = 64;
-/// The turn from which on all turns are numbered anew, long before they could overflow.
+/// At this turn, all turns are renumbered, long before they could overflow.
 const MAX_TURN: u32 = 1 << 31;
 
 /// The positions of a fetch session. A request takes time for the partitions that it lists or
