@@ -118,6 +118,7 @@ mod tests {
             ("two frames", zeros(100).repeat(2), Some(200)),
             ("above the limit", zeros(400_000), Some(300_001)),
             ("above its stated size", runs(100, &[100, 100]), None),
+            ("below its stated size", runs(300, &[100, 100]), None),
             ("a large block", runs(140_000, &[140_000]), None),
             ("beyond its window", beyond_window(), None),
             ("a later large block", [zeros(1), runs(140_000, &[140_000])].concat(), None),
