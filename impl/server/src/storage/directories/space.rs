@@ -134,3 +134,16 @@ fn share_a_disk(one: &Path, other: &Path) -> bool {
     let device = |path: &Path| std::fs::metadata(path).ok().map(|found| found.dev());
     one == other || device(one).is_some_and(|own| device(other) == Some(own))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_exceeded_quota_makes_space_scarce_on_any_disk() {
+        let space = Space { path: std::env::temp_dir(), ..Space::default() };
+        let source = ErrorKind::QuotaExceeded.into();
+        space.note_full(&DiskError { action: "append to", path: space.path.clone(), source });
+        assert!(space.is_scarce());
+    }
+}
