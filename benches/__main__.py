@@ -35,21 +35,19 @@ from benches.report import KINDS, MACHINE, check_built, finish, print_table, sav
 from benches.tail.disk import GB, memory_bytes
 from tests.harness.programs import KAFKA, KRAFTIG, ROOT, run
 
-REQUESTS = "requests --rounds 3 --max-warm-up 10"
-COMPARE = "compare --messages 300000"
 FROZEN = "pauses --kinds kraftig --faults frozen --producers librdkafka,java,kraftig"
 # The last ones mostly wait for timeouts, so other work disturbs them least.
 PARTS = {
-    "requests": f"{REQUESTS} --only '^(produce|fetch|everyday)'",
-    "replicas": f"{REQUESTS} --only '^three replicas( 2 ms apart|, .* idle partitions)?, produce'",
-    "tail": "tail --seconds 20 --scale 0.5 --warm-up 60",
+    "requests": "requests --rounds 3 --max-warm-up 10 --only '^(produce|fetch|everyday)'",
+    "replicas": "requests --rounds 3 --max-warm-up 20 --only '^three replicas( 2 ms apart|, .* idle partitions)?, produce'",
+    "tail": "tail --seconds 20 --scale 0.5 --warm-up 270",
     "partitions": "partitions --kafka-minutes 0",
-    "one-node": f"{COMPARE} --tests one_node",
-    "clusters": f"{COMPARE} --tests creations,copies",
-    "coordinators": f"{COMPARE} --tests group_offsets,transactions,shares",
-    "security": f"{COMPARE} --tests tls,acls",
-    "tiering": f"{COMPARE} --tests tiering",
-    "tools": "compare --messages 500000 --tests tools",
+    "one-node": "compare --tests one_node",
+    "clusters": "compare --tests creations,copies",
+    "coordinators": "compare --tests group_offsets,transactions,shares",
+    "security": "compare --tests tls,acls",
+    "tiering": "compare --tests tiering",
+    "tools": "compare --tests tools",
     "compaction": "compaction --keys 2000000 --rounds 1",
     "outage": "outage",
     "dev-start": "dev_start",

@@ -40,7 +40,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from benches.measuring import LETTERS, Result
+from benches.measuring import KAFKA_JVM, LETTERS, Result
 from benches.producers import LIBRARIES, Deliveries, Kraftig, Library, read_example
 from benches.report import KINDS, attempt, check_built, command_line, finish, print_table, save
 from tests.harness import namespaces
@@ -304,6 +304,7 @@ def arguments() -> argparse.Namespace:
 def main() -> None:
     args = arguments()
     check_built(KRAFTIG)
+    os.environ.update(KAFKA_JVM)
     results, failures, marks = [], [], []
     for kind in args.kinds:
         with attempt(kind, failures):

@@ -24,7 +24,7 @@ from tests.harness.waiting import LIMIT_S
 
 TOPIC, PARTITIONS = "committed", 1000
 CONNECTIONS, PENDING = 8, 16
-COMMITS = 10_000  # per connection
+COMMITS = 20_000  # per connection
 IDLE_GROUPS = 10_000  # with one offset each
 LOADED_GROUPS = 1000  # with an offset of each partition
 RECORDS, RECORD_BYTES, READINGS = 100_000, 1000, 5

@@ -16,7 +16,7 @@ from typing import Any
 from confluent_kafka import Producer
 
 from benches.compare.raw_reader import RawReader
-from benches.measuring import NOT_READY, Result, cpu_s, create_topics, latencies, new_node
+from benches.measuring import NOT_READY, Result, create_topics, latencies, new_node, working_s
 from tests.harness.codec import decode_response, encode_request
 from tests.harness.connection import Connection
 from tests.harness.node import Node
@@ -31,7 +31,7 @@ RETRY_S = 0.02  # retry backoff of clients
 TRANSACTIONS = 500  # per round
 MAX_PREPARED_S = 3  # of a round. With Kafka, the client spends most of it in its backoff.
 RECORDS = 10
-ROUNDS = 3  # a JVM is slow at first
+ROUNDS = 5  # a JVM is slow at first
 JAVA_ROUNDS = 10  # the client also runs in a JVM
 READINGS = 5  # of the whole topic per figure
 PAIRS = 96
@@ -116,10 +116,10 @@ def with_java(node: Node, topic: str) -> Iterator[Result]:
 
 def reading_committed(node: Node, topic: str) -> Result:
     def read(committed: bool) -> float:
-        cpu = cpu_s(node.process.pid)
+        cpu = working_s(node.process.pid)
         for _ in range(READINGS):
             reader.read_until(ROUNDS * TRANSACTIONS * (RECORDS + 1), committed)  # each transaction has a marker after its records
-        return cpu_s(node.process.pid) - cpu
+        return working_s(node.process.pid) - cpu
 
     with RawReader(node.port, topic) as reader:
         pairs = [(read(True), read(False)) for _ in range(PAIRS)]  # alternating, so that other load on the machine affects both

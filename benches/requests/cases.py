@@ -65,7 +65,7 @@ class Case:
 ONE_NODE = Setup("one node", 1, jvm_warm_up_s=25)
 TLS = Setup("TLS", 1, jvm_warm_up_s=25, has_tls=True)
 REPLICATED = Setup("three replicas", 3, jvm_warm_up_s=60)
-DELAYED = Setup("three replicas 2 ms apart", 3, jvm_warm_up_s=15, delay_ms=2)
+DELAYED = Setup("three replicas 2 ms apart", 3, jvm_warm_up_s=60, delay_ms=2)
 
 TINY = Batch("100 B", 1, 100)
 SMALL = Batch("1 KB", 1, 900)

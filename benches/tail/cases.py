@@ -19,7 +19,7 @@ from benches.tail.steady import LEAD_IN_S, measure_window, undisturbed
 DISTURBED_S = 30  # of steady load for which a disturbance needs disk space
 RECORD_BYTES = LARGE.value_bytes + 12  # with its share of the batch header and the indexes
 RESERVE_BYTES = GB
-WARM_UP_REQUESTS, CLOSED_WARM_UP_S, MAX_WARM_UP_S, WARM_UP_ROUND_S = 8000, 25, 75, 5
+WARM_UP_REQUESTS, CLOSED_WARM_UP_S, MAX_WARM_UP_S, WARM_UP_ROUND_S = 8000, 80, 270, 10
 # A server's CPU time depends on the number of requests more than on their size. So the light load has fewer batches, not smaller ones.
 LIGHT_PERIOD_MS = 10
 CALM_SHARE, CALM_ROUNDS = 0.1, 2  # a JVM is warm if it compiles for less than this share of its CPU time, in so many consecutive rounds

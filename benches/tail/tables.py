@@ -52,9 +52,12 @@ def print_summary(results: Results, sides: list[str]) -> None:
     def figure(name: str, divisor: float = 1) -> Callable[[Result], str]:
         return lambda one: show(one[name] / divisor) if name in one else ""
 
+    def cores(one: Result) -> str:
+        return " + ".join(f"{one[name] / one['seconds']:.2f}" for name in ("cpu_s", "compiling_s") if one[name])
+
     print_cases("Latency on a disk", "load", {"steady", "disturbed"}, {
         "p50, ms": figure("p50_us", 1000), "p99": figure("p99_us", 1000), "p99.9": figure("p999_us", 1000),
-        "p99/p50": lambda one: f"{one['p99_us'] / one['p50_us']:.1f}", "cores": lambda one: f"{one['cpu_s'] / one['seconds']:.2f}",
+        "p99/p50": lambda one: f"{one['p99_us'] / one['p50_us']:.1f}", "cores": cores,
     })
     print_cases("Disturbances", "load", {"disturbed"}, {"in the window": lambda one: one["verified"]}, text_columns=1 + len(sides))
     print_cases("Rates on a disk", "rate", {"rate"}, {RATES[name]: figure(name) for name in ("mb_per_s", "cpu_s_per_gb", "disk_mb_per_s", "cached_percent")})
