@@ -1,5 +1,8 @@
 //! Partitions that the fetches of a session skip.
 
+use std::sync::OnceLock;
+use std::task::{Context, Wake, Waker};
+
 use kraftig_spec::partition::Altered;
 use kraftig_spec::types::Epoch;
 use kraftig_wire::messages::fetch_request::{ForgottenTopic, ReplicaState};
@@ -166,6 +169,28 @@ async fn a_partition_wakes_a_fetch_each_time_and_after_it_was_forgotten() {
         }
         client.next.max_wait_ms = 0;
     }
+}
+
+/// Notes the changes of a partition at the moment at which another thread could run the woken task.
+struct ChangesAtWake(Arc<Partition>, OnceLock<u32>);
+
+impl Wake for ChangesAtWake {
+    fn wake(self: Arc<Self>) {
+        self.1.get_or_init(|| self.0.changes());
+    }
+}
+
+#[tokio::test]
+async fn sessions_are_notified_of_a_commit_before_its_producer() {
+    let (node, mut follower) = replicated().await;
+    let noted = Arc::new(ChangesAtWake(first(&node), OnceLock::new()));
+    let mut produce = pin!(node.produce_to(0, batch(1)));
+    let waker = Waker::from(noted.clone());
+    assert!(produce.as_mut().poll(&mut Context::from_waker(&waker)).is_pending());
+    follower.fetch(&node, &[]).await;
+    let before = first(&node).changes();
+    follower.fetch(&node, &[(0, 1)]).await;
+    assert_eq!(noted.1.get(), Some(&(before + 1)));
 }
 
 #[tokio::test]

@@ -183,6 +183,8 @@ fn warn_of_failure(removed: Result<(), DiskError>) {
 
 #[cfg(test)]
 mod tests {
+    use kraftig_log::disk::simulated::Disk;
+
     use super::*;
 
     const LEN: u64 = (1 << 30) + 5;
@@ -242,6 +244,20 @@ mod tests {
                 assert!(lengths_in(directory.path()).iter().all(|len| len % STEP_BYTES == 0));
             }
             assert!(lengths_in(directory.path()).is_empty());
+        }
+    }
+
+    #[test]
+    fn no_power_loss_brings_back_a_replica_whose_files_may_be_shortened() {
+        let simulated = Disk::mount(Path::new("/simulated/removal"));
+        let [replica, deleted] = ["t-0", "t-0.1-delete"].map(|name| simulated.path().join(name));
+        disk::create_dir_durably(&replica).unwrap();
+        disk::create(&replica.join("0.log")).unwrap().set_len(STEP_BYTES + 1).unwrap();
+        disk::rename(&replica, &deleted).unwrap();
+        assert_eq!(large_files_in(&deleted).unwrap(), [deleted.join("0.log")]);
+        for seed in 0..20 {
+            let after = simulated.after_power_loss(Path::new("/simulated/after-removal"), seed);
+            assert_eq!(disk::list(after.path()).unwrap(), ["t-0.1-delete"], "seed {seed}");
         }
     }
 
