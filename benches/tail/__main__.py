@@ -13,7 +13,7 @@ batch, which goes to the leader of a random partition. A connection has at most 
 The latency of a record counts from the time at which it was due. So it includes up to 1 ms of lingering, and any delay of the generator ("late").
 Every response must be successful, the end offsets must show every record, and all replicas must be in sync at the end.
 
-The light load has only every tenth of these batches. On 2 cores the steady load nearly saturates Kafka, whose latency is then mostly the wait for a core.
+The light load has only every tenth of these batches. On 2 cores Kafka needs more than one for the steady load, and often waits for a core.
 
 Each case starts on a quiet disk without dirty pages. The load runs for 2 s before its window. The window of a disturbance lasts from its cause until a
 second after its end, and at least 3 s. Its mark is relative to the lower of two medians: in the window, and in the second before it.

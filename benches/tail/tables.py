@@ -10,7 +10,7 @@ from benches.tail.cases import CASES, HIGHEST_RATE, LIGHT, Case
 OTHER_BUILD = "other build"
 LATENCIES = {"p50_us": "p50, µs", "p99_us": "p99, µs", "p999_us": "p99.9, µs", "max_us": "max, µs", "max_at_s": "max at, s", "seconds": "window, s",
              "peak_dirty_mb": "peak Dirty, MB", "overslept_p99_us": "generator late, p99, µs"}
-CPU_SHARES = {"cpu_s": "CPU of the nodes, %", "compiling_s": "JIT, %", "generator_cpu_s": "generator, %", "machine_cpu_s": "machine, %"}  # of one core
+CPU_SHARES = {"cpu_s": "CPU of the nodes, %", "compiling_s": "JIT, %", "generator_cpu_s": "generator, %"}  # of one core
 DISTURBANCES = {"p50_before_us": "p50 before, µs", "read_mb": "disk: read, MB", "written_mb": "written, MB", "discarded_mb": "discarded, MB"}
 RATES = {"mb_per_s": "MB/s", "gb": "GB", "cpu_s_per_gb": "CPU of the nodes, s/GB", "machine_cpu_s_per_gb": "machine, s/GB", "peak_dirty_mb": "peak Dirty, MB",
          "synced_mb_per_s": "all, with a final sync, MB/s", "disk_mb_per_s": "plain reads, MB/s", "cached_percent": "cached afterwards, %",

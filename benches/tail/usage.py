@@ -15,10 +15,12 @@ STEP_MS = 100  # of all series over time
 
 
 def machine_cpu_s() -> float:
-    """Returns the time for which the processors were not idle. It includes the kernel's threads, which write back, and the time that a hypervisor took."""
-    # Many kernels only sample the busy time at their ticks, with which the load is in step. They measure the idle time.
-    idle, waiting = map(int, Path("/proc/stat").read_text().split()[4:6])
-    return os.sysconf("SC_NPROCESSORS_ONLN") * time.monotonic() - (idle + waiting) / os.sysconf("SC_CLK_TCK")
+    """Returns the time for which the processors were not idle. It includes the kernel's threads, which write back, and the time that a hypervisor took.
+
+    Many kernels only sample it at their ticks. It is then wrong for the steady load, which is in step with them.
+    """
+    user, nice, system, _idle, _waiting, interrupts, soft_interrupts, stolen = map(int, Path("/proc/stat").read_text().split()[1:9])
+    return (user + nice + system + interrupts + soft_interrupts + stolen) / os.sysconf("SC_CLK_TCK")
 
 
 @contextmanager
