@@ -13,6 +13,7 @@ from tests.harness.waiting import until
 
 # Longer than the time after which a new node takes wrong addresses for a wrong configuration.
 LATE_S = 8
+TOPIC_ALREADY_EXISTS = 36
 
 
 class Pods(Cluster):
@@ -21,10 +22,18 @@ class Pods(Cluster):
     def __init__(self, base, **kinds):
         super().__init__(base, **kinds)
         self.ports, self.resolvers = free_ports(2), [Faults(node) for node in self.nodes.values()]
+        self.names = {voter: f"node-{voter}.test:{self.ports[1]}" for voter in self.voters}
         for i, node in self.nodes.items():
-            node.configure(controller_quorum_voters=",".join(f"{voter}@node-{voter}.test:{self.ports[1]}" for voter in self.voters))
+            if self.dynamic:
+                node.configure(controller_quorum_bootstrap_servers=",".join(self.names.values()))
+            else:
+                node.configure(controller_quorum_voters=",".join(f"{voter}@{name}" for voter, name in self.names.items()))
             self.place(i, f"127.0.0.1{i}")
         self.update_names()
+
+    def format(self, node, joins=False):
+        first = ",".join(f"{i}@{self.names[i]}:{directory}" for i, directory in self._first_directories.items())
+        node.format(self.id, *(["--initial-controllers", first] if self.dynamic and node.node_id in self.voters else []))
 
     def place(self, i, address):
         node = self[i]
@@ -78,3 +87,25 @@ def test_followers_find_their_leader_once_its_name_is_right(tmp_path):
         until(f"broker {i} asks the wrong broker", lambda i=i: "from broker 2: NOT_LEADER_OR_FOLLOWER" in pods[i].output())
     pods.update_names()
     until("all replicas have the record", lambda: all(stored(node.dirs[0] / "moved-0") == [b"record"] for node in pods.brokers.values()))
+
+
+def await_created(node, topic, port=None):
+    def is_created():
+        with node.connect(port) as client:
+            return client.create_topic(topic)["ErrorCode"] in (0, TOPIC_ALREADY_EXISTS)
+    until(f"the topic {topic} is created", is_created)
+
+
+@pytest.mark.long
+def test_a_broker_reaches_a_leader_that_it_has_found_under_another_name(tmp_path):
+    pods = Pods(tmp_path, controllers="kkk", brokers="k", voters=(1, 2, 3))
+    pods.start()
+    _, epoch = pods.leader()
+    pods.rotate(1, 2, 3)
+    leader, _ = pods.leader(after=epoch)
+    until("the broker uses a bootstrap server as its leader", lambda: f"Using node {leader.node_id} at" in pods[4].output())
+    await_created(leader, "before", leader.controller_port)
+    pods.await_topics(["before"])
+    # Its link to the leader stays open, but the name with which it was opened now leads elsewhere.
+    pods.update_names()
+    await_created(pods[4], "after")

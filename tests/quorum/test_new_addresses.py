@@ -96,13 +96,33 @@ def test_a_wrong_address_is_not_written_to_the_log(tmp_path, there):
     await_addresses(cluster)
 
 
-def test_a_wrong_address_prevents_the_upgrade_of_static_voters(tmp_path):
+@pytest.mark.long
+def test_a_leader_that_advertises_a_wrong_address_commits(tmp_path):
+    cluster = started(tmp_path)
+    first, _ = cluster.leader()
+    wrong, other = (node for node in cluster.voters.values() if node is not first)
+    wrong.stop()
+    wrong.configure(advertised_listeners=f"CONTROLLER://127.0.0.1:{free_ports(1)[0]}")
+    cluster.start(wrong.node_id)
+    until("the node is warned", lambda: "Correct advertised.listeners" in wrong.output())
+    # Only it has the last records, so it wins, and needs the other voter for each commit.
+    other.stop()
+    create(cluster, "missed")
+    first.kill()
+    cluster.spawn(other.node_id)
+    create(cluster, "after")
+    has(wrong.output().rpartition("Correct advertised.listeners")[2], "Controller is active")
+
+
+@pytest.mark.parametrize("there", ["nothing", "another voter"])
+def test_a_wrong_address_prevents_the_upgrade_of_static_voters(tmp_path, there):
     cluster = Cluster(tmp_path, controllers="kkk", brokers="k")
     cluster.start()
     cluster.caught_up()
     node = next(node for node in cluster.voters.values() if node is not cluster.leader()[0])
+    wrong = f"127.0.0.1:{free_ports(1)[0]}" if there == "nothing" else cluster.leader()[0].controller
     node.stop()
-    node.configure(advertised_listeners=f"CONTROLLER://127.0.0.1:{free_ports(1)[0]}")
+    node.configure(advertised_listeners=f"CONTROLLER://{wrong}")
     cluster.start(node.node_id)
 
     def is_refused():

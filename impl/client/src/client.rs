@@ -358,7 +358,12 @@ impl Client {
             return Ok(peer);
         }
         let options = self.connection_options(attempts);
-        let opened = Connection::open(&address.host, address.port, &options);
+        // The timeout of the options applies to each stage, but the attempts have a deadline.
+        let limit = options.connect_timeout;
+        let opened = async {
+            let opened = timeout(limit, Connection::open(&address.host, address.port, &options));
+            opened.await.unwrap_or(Err(ClientError::ConnectTimeout(limit)))
+        };
         let on_slow = || {
             let advice = if self.is_advertised(address) {
                 delays::ADVERTISED

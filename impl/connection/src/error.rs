@@ -37,7 +37,7 @@ pub enum ClientError {
     #[error("{0}")]
     Authentication(String),
     /// The peer's `ApiVersions` response is an error.
-    #[error("ApiVersions failed with error {}", .0.0)]
+    #[error("{}", refused_versions(*.0))]
     ApiVersions(ErrorCode),
     /// The two sides have no version of the API in common.
     #[error("no common version of {0}")]
@@ -80,6 +80,13 @@ impl ClientError {
     /// Returns whether the peer's certificate, or an intermediate CA of it, has expired.
     pub fn is_expired_certificate(&self) -> bool {
         matches!(self, Self::Tls(error) if is_expired_certificate(error))
+    }
+}
+
+fn refused_versions(error: ErrorCode) -> String {
+    match error {
+        ErrorCode::REBOOTSTRAP_REQUIRED => "another broker responds at its address".to_owned(),
+        _ => format!("ApiVersions failed with error {}", error.0),
     }
 }
 

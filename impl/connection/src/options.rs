@@ -17,7 +17,7 @@ use crate::ClientError;
 pub struct ClientOptions {
     /// The client id of every request, which the peer uses in its logs and quotas.
     pub client_id: String,
-    /// Timeout for connecting, for the authentication, and for receiving the peer's API versions.
+    /// Timeout for each [stage](crate::Connection::open) of a new connection.
     pub connect_timeout: Duration,
     /// Maximum size of a response in bytes. A larger one closes the connection before memory is
     /// allocated for it.

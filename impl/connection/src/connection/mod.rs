@@ -28,7 +28,7 @@ use kraftig_wire::{
 };
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
-use tokio::time::timeout_at;
+use tokio::time::{timeout, timeout_at};
 
 use crate::{ClientError, ClientOptions, SharedSecurity};
 use session::Session;
@@ -37,6 +37,8 @@ use session::Session;
 const QUEUE: usize = 64;
 /// The version of `ApiVersions` requests. All releases since Kafka 2.4 support it.
 const API_VERSIONS_VERSION: i16 = 3;
+/// The first version of `ApiVersions` that can name the broker for which it is meant (KIP-1242).
+const API_VERSIONS_WITH_BROKER: i16 = 5;
 const MIN_TIME_PER_ADDRESS: Duration = Duration::from_millis(500);
 const SOFTWARE: Software = ("kraftig", env!("CARGO_PKG_VERSION"));
 
@@ -93,6 +95,9 @@ struct PendingRequest {
 impl Connection {
     /// Connects to the first address of a host that accepts the connection, IPv4 first, and
     /// requests the peer's API versions.
+    ///
+    /// The timeout applies to each stage: the lookup, TCP, TLS, and SASL with the versions. They
+    /// need up to eight round trips, so a common one would keep distant nodes apart for ever.
     pub fn open<'a>(
         host: &'a str,
         port: u16,
@@ -108,13 +113,7 @@ impl Connection {
         port: u16,
         options: &'a ClientOptions,
     ) -> BoxFuture<'a, Result<Self, ClientError>> {
-        Box::pin(async move {
-            let deadline = Instant::now() + options.connect_timeout;
-            let late = |_| ClientError::ConnectTimeout(options.connect_timeout);
-            timeout_at(deadline, Self::establish(software, host, port, options, deadline))
-                .await
-                .map_err(late)?
-        })
+        Box::pin(Self::establish(software, host, port, options))
     }
 
     async fn establish(
@@ -122,10 +121,27 @@ impl Connection {
         host: &str,
         port: u16,
         options: &ClientOptions,
-        deadline: Instant,
     ) -> Result<Self, ClientError> {
-        let resolved = lookup_host(host, port).await;
-        let mut addresses = resolved.map_err(|error| ClientError::Resolve(Arc::new(error)))?;
+        let limit = options.connect_timeout;
+        let late = |_| ClientError::ConnectTimeout(limit);
+        let resolved = timeout(limit, lookup_host(host, port)).await.map_err(late)?;
+        let addresses = resolved.map_err(|error| ClientError::Resolve(Arc::new(error)))?;
+        let stream = timeout(limit, Self::connect(addresses, options)).await.map_err(late)??;
+        let mut connection =
+            timeout(limit, Self::over(stream, host, options)).await.map_err(late)??;
+        let request = introduction(software);
+        let served = connection.request_versions(API_VERSIONS_VERSION, &request);
+        let served = timeout(limit, served).await.map_err(late)??;
+        connection.served = Arc::new(served);
+        Ok(connection)
+    }
+
+    /// Connects to the first address that accepts the connection.
+    async fn connect(
+        mut addresses: Vec<SocketAddr>,
+        options: &ClientOptions,
+    ) -> Result<TcpStream, ClientError> {
+        let deadline = Instant::now() + options.connect_timeout;
         addresses.sort_by_key(SocketAddr::is_ipv6);
         let mut refused = ClientError::NoAddress;
         for (at, &address) in addresses.iter().enumerate() {
@@ -147,11 +163,7 @@ impl Connection {
                 Ok(stream)
             };
             match connect.await {
-                Ok(stream) => {
-                    let mut connection = Self::over(stream, host, options).await?;
-                    connection.served = Arc::new(connection.request_versions(software).await?);
-                    return Ok(connection);
-                }
+                Ok(stream) => return Ok(stream),
                 Err(error) => {
                     refused = ClientError::Connect { address, source: Arc::new(error) };
                 }
@@ -198,19 +210,25 @@ impl Connection {
 
     async fn request_versions(
         &self,
-        (name, version): Software,
+        version: i16,
+        request: &ApiVersionsRequest,
     ) -> Result<Vec<ApiVersion>, ClientError> {
-        let request = ApiVersionsRequest {
-            client_software_name: Str::from_static(name),
-            client_software_version: Str::from_static(version),
-            ..Default::default()
-        };
-        let response: ApiVersionsResponse =
-            self.send_version(API_VERSIONS_VERSION, &request).await?;
+        let response: ApiVersionsResponse = self.send_version(version, request).await?;
         if response.error_code != ErrorCode::NONE.0 {
             return Err(ClientError::ApiVersions(ErrorCode(response.error_code)));
         }
         Ok(response.api_keys)
+    }
+
+    /// Fails with `REBOOTSTRAP_REQUIRED` if the peer is another broker than this one, for example
+    /// because its host name has an outdated address. A release that cannot tell passes.
+    pub async fn confirm_broker(&self, cluster_id: &Str, node_id: i32) -> Result<(), ClientError> {
+        if self.version::<ApiVersionsRequest>().is_ok_and(|it| it >= API_VERSIONS_WITH_BROKER) {
+            let cluster_id = Some(cluster_id.clone());
+            let request = ApiVersionsRequest { cluster_id, node_id, ..introduction(SOFTWARE) };
+            self.request_versions(API_VERSIONS_WITH_BROKER, &request).await?;
+        }
+        Ok(())
     }
 
     /// Returns the APIs that the peer serves.
@@ -284,6 +302,15 @@ impl Connection {
 impl Drop for Connection {
     fn drop(&mut self) {
         self.task.abort();
+    }
+}
+
+/// Returns an `ApiVersions` request with the name and the version of a client.
+fn introduction((name, version): Software) -> ApiVersionsRequest {
+    ApiVersionsRequest {
+        client_software_name: Str::from_static(name),
+        client_software_version: Str::from_static(version),
+        ..Default::default()
     }
 }
 

@@ -1,5 +1,6 @@
 //! Simulated machines. All their processes run on one thread, in the hosts of a [`turmoil::Sim`].
 
+mod blocking;
 pub(crate) mod hash;
 pub mod network;
 mod process;
@@ -9,6 +10,8 @@ pub(crate) mod thread;
 use std::cell::Cell;
 use std::time::Duration;
 
+pub use blocking::block;
+pub(crate) use blocking::blocked;
 pub use process::Process;
 
 /// The wall clock at the start of a run: 2026-01-01 00:00 UTC.
@@ -41,5 +44,6 @@ pub(crate) fn wall_clock() -> Option<Duration> {
         None if has_begun() => 0,
         None => return None,
     };
-    Some(Duration::from_millis(START_MS.saturating_add(offset_ms).max(0) as u64) + now())
+    let start = Duration::from_millis(START_MS.saturating_add(offset_ms).max(0) as u64);
+    Some(start + now() + blocked())
 }

@@ -188,7 +188,7 @@ impl Process {
     pub(crate) async fn wait_for_disk(&self) {
         let delay = {
             let state = &mut *self.state();
-            up_to(&mut state.random, state.blocking_delay)
+            up_to(&mut state.random, state.blocking_delay) + super::blocked()
         };
         if !delay.is_zero() {
             tokio::time::sleep(delay).await;

@@ -3,11 +3,13 @@
 use std::future::pending;
 use std::panic::resume_unwind;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 
 use tokio::task::JoinHandle;
-use tokio::time::{Sleep, sleep};
+use tokio::time::{Instant, Sleep, sleep, sleep_until};
 
+use super::blocking::Alarm;
 use super::process::{Process, Turn};
 
 type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -49,7 +51,7 @@ pub(super) struct Task<F: ?Sized> {
     /// `None` after the end.
     future: Option<Pin<Box<F>>>,
     /// The waker that the process knows, and its number there.
-    registered: Option<(Waker, u64)>,
+    registered: Option<(Arc<Alarm>, u64)>,
     delay: Option<Pin<Box<Sleep>>>,
 }
 
@@ -58,10 +60,15 @@ impl<F: ?Sized> Task<F> {
         Self { process, future: Some(future), registered: None, delay: None }
     }
 
-    fn register(&mut self, waker: &Waker) {
-        if !self.registered.as_ref().is_some_and(|(known, _)| known.will_wake(waker)) {
-            self.deregister();
-            self.registered = Some((waker.clone(), self.process.add_task(waker.clone())));
+    fn register(&mut self, waker: &Waker) -> Arc<Alarm> {
+        match &self.registered {
+            Some((alarm, _)) if alarm.waker.will_wake(waker) => alarm.clone(),
+            _ => {
+                self.deregister();
+                let alarm = Alarm::new(waker.clone());
+                self.registered = Some((alarm.clone(), self.process.add_task(waker.clone())));
+                alarm
+            }
         }
     }
 
@@ -72,9 +79,14 @@ impl<F: ?Sized> Task<F> {
     }
 
     /// Ready if the task may run now.
-    fn poll_turn(&mut self, context: &mut Context<'_>) -> Poll<()> {
+    fn poll_turn(&mut self, context: &mut Context<'_>, alarm: &Alarm) -> Poll<()> {
         if self.process.is_paused() {
             return Poll::Pending;
+        }
+        if let Some(wait) = alarm.take_wait() {
+            let earlier = self.delay.as_ref().map(|delay| delay.deadline());
+            let end = Instant::now() + wait;
+            self.delay = Some(Box::pin(sleep_until(earlier.map_or(end, |at| at.max(end)))));
         }
         let delay = match &mut self.delay {
             Some(delay) => delay,
@@ -106,10 +118,11 @@ impl<F: Future + ?Sized> Future for Task<F> {
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         let task = self.get_mut();
         if task.process.is_alive() {
-            task.register(context.waker());
-            ready!(task.poll_turn(context));
+            let alarm = task.register(context.waker());
+            ready!(task.poll_turn(context, &alarm));
             let future = task.future.as_mut().expect("a task is not polled after its end");
-            let polled = task.process.enter(|| future.as_mut().poll(context));
+            let poll = |waker: &Waker| future.as_mut().poll(&mut Context::from_waker(waker));
+            let polled = task.process.enter(|| alarm.poll(poll));
             if task.process.is_alive() {
                 let output = ready!(polled);
                 task.end();

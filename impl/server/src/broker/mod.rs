@@ -159,7 +159,7 @@ impl Broker {
             fetch_sessions: FetchSessions::new(
                 usize::try_from(config.broker.fetch_session_slots).unwrap_or_default(),
             ),
-            transactions: Transactions::new(dynamic.clone(), metadata.clone())
+            transactions: Transactions::new(cluster_id.clone(), dynamic.clone(), metadata.clone())
                 .with_trace(replicas.trace()),
             tokens: DelegationTokens::new(&config.security.tokens),
             trace: replicas.trace(),

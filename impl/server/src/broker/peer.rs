@@ -7,6 +7,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use kraftig_spec::controller::Image;
 use kraftig_spec::types::NodeId;
+use kraftig_wire::Str;
 use tokio::time::timeout;
 
 use super::dynamic_config::DynamicConfig;
@@ -16,6 +17,7 @@ use crate::net::client::{ClientError, ClientOptions, Connection};
 /// Another broker, and the connection to its inter-broker listener. The first request opens it.
 pub(crate) struct Peer {
     pub(crate) id: NodeId,
+    cluster_id: Str,
     config: Arc<DynamicConfig>,
     metadata: Arc<ArcSwap<Image>>,
     /// Maximum duration of one attempt, including the time to connect.
@@ -27,16 +29,23 @@ impl Peer {
     /// Creates a peer that may use the whole `request.timeout.ms` before it responds.
     pub(crate) fn new(broker: &Broker, id: NodeId) -> Self {
         let timeout = broker.request_timeout() + Duration::from_secs(1);
-        Self::with_timeout(id, broker.dynamic.clone(), broker.metadata.clone(), timeout)
+        Self::with_timeout(broker, id, timeout)
     }
 
-    pub(crate) fn with_timeout(
+    pub(crate) fn with_timeout(broker: &Broker, id: NodeId, timeout: Duration) -> Self {
+        let Broker { cluster_id, dynamic, metadata, .. } = broker;
+        Self::from_parts(id, cluster_id.clone(), dynamic.clone(), metadata.clone(), timeout)
+    }
+
+    /// The same for a part of the broker, which cannot refer to all of it.
+    pub(super) fn from_parts(
         id: NodeId,
+        cluster_id: Str,
         config: Arc<DynamicConfig>,
         metadata: Arc<ArcSwap<Image>>,
         timeout: Duration,
     ) -> Self {
-        Self { id, config, metadata, timeout, connection: None }
+        Self { id, cluster_id, config, metadata, timeout, connection: None }
     }
 
     /// Runs `exchange` with the connection, for a limited time. It may be run twice.
@@ -63,11 +72,19 @@ impl Peer {
         exchange: &impl Fn(Arc<Connection>) -> F,
     ) -> Result<T, ClientError> {
         // Not stored again if the request fails: the connection is unusable then.
-        let connection = match self.connection.take() {
-            Some(connection) => connection,
-            None => Arc::new(self.connect().await?),
+        let (connection, is_new) = match self.connection.take() {
+            Some(connection) => (connection, false),
+            None => (Arc::new(self.connect().await?), true),
         };
-        let answer = exchange(connection.clone()).await?;
+        // Another broker would refuse each request, and keep the connection open for ever.
+        let confirmed = async {
+            if is_new {
+                connection.confirm_broker(&self.cluster_id, self.id.0).await
+            } else {
+                Ok(())
+            }
+        };
+        let ((), answer) = tokio::try_join!(biased; confirmed, exchange(connection.clone()))?;
         self.connection = Some(connection);
         Ok(answer)
     }

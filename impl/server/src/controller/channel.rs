@@ -71,7 +71,9 @@ where
 
     async fn send(&self, connection: &Connection) -> Result<Option<R::Response>, ClientError> {
         let response = connection.send(self).await?;
-        Ok(Some(response).filter(|response| R::error(response) != ErrorCode::NOT_CONTROLLER))
+        // The leader is of this cluster, so the second error shows that its name has led elsewhere.
+        let of_others = [ErrorCode::NOT_CONTROLLER, ErrorCode::INCONSISTENT_CLUSTER_ID];
+        Ok(Some(response).filter(|response| !of_others.contains(&R::error(response))))
     }
 }
 
@@ -103,6 +105,8 @@ struct Idle {
     connections: Vec<Connection>,
     /// The time since which all responses have been from a controller that is not active.
     inactive_since: Option<Instant>,
+    /// How often the leader's address has failed. Its addresses take turns.
+    failures: usize,
 }
 
 /// An epoch and its leader.
@@ -240,12 +244,16 @@ impl ControllerChannel {
         {
             idle.connections.clear();
             idle.inactive_since = None;
+            idle.failures += 1;
         }
     }
 
     async fn connect(&self, leader: NodeId) -> Result<Connection, ClientError> {
-        let at = self.quorum.address(leader).ok_or(ClientError::NoAddress)?;
-        let connection = Connection::open(&at.host, at.port, &self.options).await?;
+        let addresses = self.quorum.addresses(leader);
+        let turn = lock(&self.idle).failures.checked_rem(addresses.len());
+        let at = &addresses[turn.ok_or(ClientError::NoAddress)?];
+        let opened = Connection::open(&at.host, at.port, &self.options).await;
+        let connection = opened.inspect_err(|_| lock(&self.idle).failures += 1)?;
         self.served.store(Some(connection.served().clone()));
         Ok(connection)
     }

@@ -151,8 +151,7 @@ async fn check_replicas(broker: &Broker) -> Result<(), String> {
     others.retain(|id| *id != own_id);
     let request = &metadata_request(&epochs);
     for id in others {
-        let (config, metadata) = (broker.dynamic.clone(), broker.metadata.clone());
-        let mut peer = Peer::with_timeout(id, config, metadata, TIMEOUT);
+        let mut peer = Peer::with_timeout(broker, id, TIMEOUT);
         let response = peer.request(|connection| async move { connection.send(request).await });
         let response = response.await.map_err(|why| format!("Cannot query broker {id}: {why}"))?;
         if response.brokers.iter().all(|it| it.node_id != own_id.0) {

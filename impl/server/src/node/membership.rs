@@ -26,6 +26,8 @@ use crate::quorum::{
 const RETRY: Duration = Duration::from_secs(1);
 /// Timeout of a request to the leader.
 const MAX_WAIT: Duration = Duration::from_secs(30);
+/// A leader also refuses a new address while it changes another voter, but not this often.
+const REFUSALS_BEFORE_WARNING: u32 = 10;
 
 /// Why the voters were not changed.
 #[derive(Debug, thiserror::Error)]
@@ -52,7 +54,7 @@ fn reason(message: &str) -> String {
 pub(super) async fn maintain(broker: Arc<Broker>, endpoints: Vec<Endpoint>) {
     let quorum = &broker.quorum;
     let (mut voters, mut status) = (quorum.watch_voters(), quorum.watch());
-    let mut last_message = String::new();
+    let (mut last_message, mut refusals) = (String::new(), 0);
     // The last epoch whose leader received this controller's endpoints while voters are static.
     let mut notified_epoch = None;
     loop {
@@ -102,7 +104,16 @@ pub(super) async fn maintain(broker: Arc<Broker>, endpoints: Vec<Endpoint>) {
                 let text = format!("{}. Waiting for the leader: {why}", describe_pending(&change));
                 if last_message != text {
                     tracing::info!("{text}");
-                    last_message = text;
+                    (last_message, refusals) = (text, 0);
+                }
+                let is_refused = matches!(why, Unchanged::Address(_) | Unchanged::Refused { .. });
+                let is_refused = is_refused && matches!(change, ChangeVoters::Update(_));
+                refusals += u32::from(is_refused);
+                if is_refused && refusals == REFUSALS_BEFORE_WARNING {
+                    tracing::warn!(
+                        "The leader does not accept this controller's new address: {why}. It must \
+                         be able to reach it there. Correct advertised.listeners, and restart"
+                    );
                 }
             }
         }

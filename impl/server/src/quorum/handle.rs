@@ -56,11 +56,9 @@ pub(super) enum Command {
     Unreachable {
         node: NodeId,
     },
-    /// A response contains the address of a node.
+    /// A message contains the address of the leader.
     Located {
         peer: Peer,
-        /// Whether the response is from that node.
-        itself: bool,
         permit: Option<OwnedSemaphorePermit>,
     },
     ChangeVoters {
@@ -99,6 +97,8 @@ pub struct QuorumHandle {
     pub(super) commands: Arc<channel::Sender<Command>>,
     pub(super) status: watch::Receiver<QuorumStatus>,
     pub(super) voters: watch::Receiver<Arc<Voters>>,
+    /// The name of the listener between controllers.
+    pub(super) listener: Arc<str>,
     pub(super) addresses: Addresses,
     pub(super) outcomes: Outcomes,
     pub(super) claim: OwnClaim,
@@ -211,6 +211,15 @@ impl QuorumHandle {
         lock(&self.addresses).get(&id).cloned()
     }
 
+    /// Returns the [address](Self::address) of a controller, and that in the log if it differs.
+    /// The first may be the name of another node, which led to this one when the link connected.
+    pub(crate) fn addresses(&self, id: NodeId) -> Vec<Peer> {
+        let logged = self.voters().address(id, &self.listener);
+        let mut addresses: Vec<Peer> = self.address(id).into_iter().chain(logged).collect();
+        addresses.dedup();
+        addresses
+    }
+
     /// Returns the other known controllers with the result of the last request to each.
     pub(crate) fn contacts(&self) -> Vec<(Peer, Contact)> {
         let own = self.status().local.map(|replica| replica.id);
@@ -225,11 +234,11 @@ impl QuorumHandle {
         others.map(|(id, peer)| (peer, contact(id))).collect()
     }
 
-    /// Stores the address that a leader announced for itself.
+    /// Reports the address that a leader announced for itself.
     pub fn located(&self, leader: Peer) {
         // Optional information, so it is dropped under load.
         if let Ok(permit) = Arc::clone(&self.peer_permits).try_acquire_owned() {
-            self.send(Command::Located { peer: leader, itself: true, permit: Some(permit) });
+            self.send(Command::Located { peer: leader, permit: Some(permit) });
         }
     }
 

@@ -18,7 +18,7 @@ use tokio::sync::{Semaphore, oneshot, watch};
 use super::claims::OwnClaim;
 use super::driver::{Driver, DriverOptions, Environment};
 use super::identity::OwnCheck;
-use super::links::{Addresses, Links, LinksOptions, Outcomes, Peer};
+use super::links::{Addresses, Links, LinksOptions, Outcomes};
 use super::messages::Sender;
 use super::trace::Tracer;
 use super::{
@@ -86,7 +86,7 @@ pub fn recover(options: QuorumOptions) -> Result<Recovered, QuorumError> {
         LinksOptions {
             local,
             own_check: own_check.clone(),
-            listener,
+            listener: listener.clone(),
             sender,
             timeout: request_timeout,
             security,
@@ -107,6 +107,7 @@ pub fn recover(options: QuorumOptions) -> Result<Recovered, QuorumError> {
         commands,
         status: watched,
         voters: watched_voters,
+        listener: listener.into(),
         addresses,
         outcomes,
         claim,
@@ -171,17 +172,11 @@ struct Node {
     links: Links,
 }
 
-impl Node {
-    fn located(&mut self, peer: Peer, itself: bool) {
-        self.links.located(peer, itself);
-    }
-}
-
 impl Environment for Node {
     type Reply = ReplySender;
 
     fn now(&self) -> Duration {
-        self.began.elapsed()
+        clock::elapsed(self.began)
     }
 
     fn unix_ms(&self) -> i64 {
@@ -299,9 +294,9 @@ async fn serve(
                 }
                 Ok(Command::Failed { to, correlation }) => driver.failed(to, correlation),
                 Ok(Command::Unreachable { node }) => driver.unreachable(node)?,
-                Ok(Command::Located { peer, itself, permit }) => {
+                Ok(Command::Located { peer, permit }) => {
                     drop(permit);
-                    driver.env().located(peer, itself);
+                    driver.env().links.located(peer);
                 }
                 Ok(Command::ChangeVoters { change, when, reply, appended }) => {
                     let _ = appended.send(driver.change_voters(change, when, reply)?);

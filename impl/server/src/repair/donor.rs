@@ -36,7 +36,7 @@ impl Donors {
     pub(super) fn get(&mut self, id: NodeId) -> &mut Donor {
         let broker = &self.broker;
         self.by_id.entry(id).or_insert_with(|| Donor {
-            peer: Peer::with_timeout(id, broker.dynamic.clone(), broker.metadata.clone(), TIMEOUT),
+            peer: Peer::with_timeout(broker, id, TIMEOUT),
             bytes_per_second: broker.config.repair.repair_bytes_per_second,
             is_reachable: true,
         })

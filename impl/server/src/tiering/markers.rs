@@ -177,8 +177,7 @@ impl Tiering {
         own_token: Uuid,
         found: &mut Option<Uuid>,
     ) -> Result<Option<bool>, StoreError> {
-        let (config, metadata) = (self.broker.dynamic.clone(), self.broker.metadata.clone());
-        let mut peer = Peer::with_timeout(id, config, metadata, PEER_TIMEOUT);
+        let mut peer = Peer::with_timeout(&self.broker, id, PEER_TIMEOUT);
         let Some(theirs) = describe(&mut peer).await else { return Ok(None) };
         let token = theirs.marker;
         match self.objects.has_marker(self.marker(id, token)).await {

@@ -31,7 +31,7 @@ impl Relay for Probing {
         // The second error ends the start of the broker.
         let error = match self.refusals.fetch_add(1, Ordering::Relaxed) {
             0 => ErrorCode::DUPLICATE_BROKER_REGISTRATION,
-            _ => ErrorCode::INCONSISTENT_CLUSTER_ID,
+            _ => ErrorCode::INVALID_REGISTRATION,
         };
         let response = BrokerRegistrationResponse { error_code: error.0, ..Default::default() };
         let frame = encode_response_frame(header.correlation_id, key, version, &response);
@@ -53,6 +53,34 @@ async fn a_broker_does_not_accept_the_probes_for_its_previous_process() {
     let metadata = connect(&broker, BROKER).await.call(4, &MetadataRequest::default()).await;
     assert_eq!(metadata.brokers[0].port, i32::from(port));
     broker.stop().await;
+    relays.abort();
+    controller.stop().await;
+}
+
+/// Responds to the first registration as the controller of another cluster does.
+struct Foreign(AtomicU8);
+
+impl Relay for Foreign {
+    fn answer(&self, request: &Bytes) -> Option<Bytes> {
+        let header = decode_request_header(&mut Reader::new(request.clone())).unwrap();
+        let (key, version) = (header.request_api_key, header.request_api_version);
+        if key != BrokerRegistrationRequest::KEY || self.0.fetch_add(1, Ordering::Relaxed) > 0 {
+            return None;
+        }
+        let error_code = ErrorCode::INCONSISTENT_CLUSTER_ID.0;
+        let response = BrokerRegistrationResponse { error_code, ..Default::default() };
+        let frame = encode_response_frame(header.correlation_id, key, version, &response);
+        Some(frame.unwrap().freeze().slice(4..))
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_broker_starts_although_the_name_of_its_leader_has_led_to_another_cluster() {
+    let cluster = Cluster::new(1, 1);
+    let controller = cluster.start(1).await;
+    let (voters, relays) = relay::start(&controller, Foreign(AtomicU8::new(0))).await;
+    let config = cluster.config(11, &[("controller.quorum.voters", &voters)]);
+    Node::start(config, ServerOptions::default()).await.unwrap().stop().await;
     relays.abort();
     controller.stop().await;
 }

@@ -105,6 +105,13 @@ pub fn set_delay(from: &str, to: &str, delay: Duration) {
     with_network(|network| network.link(from, to).delay = delay);
 }
 
+/// Lets the host name `name` lead to the address of `other` when `from` resolves it, as with an
+/// outdated record of DNS. If `other` is `name`, the record is right again.
+pub fn misdirect(from: &str, name: &str, other: &str) {
+    let key = (from.to_owned(), name.to_owned());
+    with_network(|network| network.outdated_names.insert(key, other.to_owned()));
+}
+
 /// Resets both ends of all connections between two machines, as a firewall may do.
 pub fn break_connections(one: &str, other: &str) {
     with_network(|network| network.break_connections(one, other));

@@ -19,8 +19,11 @@ use crate::simulated::Process;
 /// One of this many reads and writes transfers only a part of the bytes.
 const PARTIAL_ONE_IN: u8 = 32;
 
-/// Returns the address of a host of turmoil.
+/// Returns the address of a host of turmoil, as the current process finds it.
 pub(crate) fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    let key = Process::current().map(|process| (process.name().to_owned(), host.to_owned()));
+    let other = with_network(|network| network.outdated_names.get(&key?).cloned());
+    let host = other.as_deref().unwrap_or(host);
     let lookup = pin!(turmoil::net::lookup_host((host, port)));
     match lookup.poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(addresses) => Ok(addresses?.collect()),

@@ -34,6 +34,8 @@ pub(super) struct Network {
     machines: Vec<Machine>,
     /// By the indexes of the sending and the receiving machine.
     pub(super) links: BTreeMap<(usize, usize), Link>,
+    /// The host that a name leads to, by the process that resolves it and the name.
+    pub(super) outdated_names: BTreeMap<(String, String), String>,
     /// By machine and port.
     listeners: BTreeMap<(usize, u16), Backlog>,
     connections: BTreeMap<u64, Connection>,

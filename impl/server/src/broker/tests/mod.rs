@@ -113,7 +113,7 @@ fn transactions(replicas: &Arc<ReplicaManager>, metadata: &Arc<ArcSwap<Image>>) 
     let config = Config::from_properties(properties()).unwrap();
     let security = Arc::new(Security::new(&config).unwrap());
     let dynamic = DynamicConfig::new(config, replicas.clone(), security);
-    Transactions::new(Arc::new(dynamic), metadata.clone())
+    Transactions::new("cluster".into(), Arc::new(dynamic), metadata.clone())
 }
 
 fn open_all(metadata: Arc<ArcSwap<Image>>, directories: &[LogDir]) -> Arc<ReplicaManager> {

@@ -346,18 +346,7 @@ async fn next<R: Request>(peer: &mut TcpStream, version: i16) -> (i32, R) {
 
 #[tokio::test]
 async fn requests_to_a_remote_coordinator_are_batched() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let port = listener.local_addr().unwrap().port();
-    let mut node = Node::new();
-    node.change(|image| {
-        let mut state = topic(TRANSACTIONS, 8, 1);
-        Arc::make_mut(state.partitions.get_mut(&0).unwrap()).leader = Some(NodeId(2));
-        put(image, state);
-        put_broker(image, 2);
-        let broker = Arc::make_mut(image.brokers.get_mut(&NodeId(2)).unwrap());
-        broker.end_points[0].host = "127.0.0.1".to_owned();
-        broker.end_points[0].port = port;
-    });
+    let (node, listener) = with_remote_coordinator().await;
     let write = async |id: &str, producer: i64| {
         let batch = transactional(1, producer, 0, now_ms());
         let (version, request) = written(11, id, batch);
@@ -393,6 +382,50 @@ async fn requests_to_a_remote_coordinator_are_batched() {
     for together in asked {
         assert_eq!(together.iter().collect::<BTreeSet<_>>().len(), together.len());
     }
+}
+
+/// Returns a node whose coordinator is broker 2, and the listener at the address of that one.
+async fn with_remote_coordinator() -> (Node, TcpListener) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = listener.local_addr().unwrap().port();
+    let mut node = Node::new();
+    node.change(|image| {
+        let mut state = topic(TRANSACTIONS, 8, 1);
+        Arc::make_mut(state.partitions.get_mut(&0).unwrap()).leader = Some(NodeId(2));
+        put(image, state);
+        put_broker(image, 2);
+        let broker = Arc::make_mut(image.brokers.get_mut(&NodeId(2)).unwrap());
+        broker.end_points[0].host = "127.0.0.1".to_owned();
+        broker.end_points[0].port = port;
+    });
+    (node, listener)
+}
+
+#[tokio::test]
+async fn a_connection_to_another_broker_than_the_coordinator_is_closed() {
+    let (node, listener) = with_remote_coordinator().await;
+    let (version, request) = written(11, "a", transactional(1, 1, 0, now_ms()));
+    let refuse = async {
+        let mut peer = listener.accept().await.unwrap().0;
+        let (id, _) = next::<ApiVersionsRequest>(&mut peer, 3).await;
+        let key = ApiVersionsRequest::KEY;
+        let served = [key, AddPartitionsToTxnRequest::KEY].map(|api_key| ApiVersion {
+            api_key,
+            min_version: 0,
+            max_version: 5,
+        });
+        let response = ApiVersionsResponse { api_keys: served.into(), ..Default::default() };
+        peer.write_all(&encode_response_frame(id, key, 3, &response).unwrap()).await.unwrap();
+
+        let (id, expected) = next::<ApiVersionsRequest>(&mut peer, 5).await;
+        assert_eq!((expected.cluster_id, expected.node_id), (Some("cluster".into()), 2));
+        let error_code = ErrorCode::REBOOTSTRAP_REQUIRED.0;
+        let response = ApiVersionsResponse { error_code, ..Default::default() };
+        peer.write_all(&encode_response_frame(id, key, 5, &response).unwrap()).await.unwrap();
+        // The connection ends in order, or by a reset.
+        let _ = peer.read_to_end(&mut Vec::new()).await;
+    };
+    soon(Box::pin(async { tokio::join!(refuse, node.ask_to_produce(version, request)) })).await;
 }
 
 #[tokio::test]

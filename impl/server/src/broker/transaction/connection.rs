@@ -55,13 +55,14 @@ pub(super) struct CoordinatorConnection {
 impl CoordinatorConnection {
     pub(super) fn open(
         to: NodeId,
+        cluster_id: Str,
         config: Arc<DynamicConfig>,
         metadata: Arc<ArcSwap<Image>>,
         trace: BrokerTrace,
     ) -> Self {
         let (sender, queue) = mpsc::channel(MAX_SIZE);
         let ms = u64::try_from(config.current().broker.request_timeout_ms).unwrap_or_default();
-        let peer = Peer::with_timeout(to, config, metadata, Duration::from_millis(ms));
+        let peer = Peer::from_parts(to, cluster_id, config, metadata, Duration::from_millis(ms));
         spawn(serve(peer, trace, queue));
         Self { sender }
     }

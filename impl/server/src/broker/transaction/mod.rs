@@ -73,6 +73,7 @@ pub(crate) struct Transaction {
 
 /// The coordinators that partitions of this node use for transactions.
 pub struct Transactions {
+    cluster_id: Str,
     config: Arc<DynamicConfig>,
     metadata: Arc<ArcSwap<Image>>,
     trace: BrokerTrace,
@@ -85,9 +86,10 @@ pub struct Transactions {
 #[mutable]
 impl Transactions {
     /// Creates the state of a node without a local coordinator.
-    pub fn new(config: Arc<DynamicConfig>, metadata: Arc<ArcSwap<Image>>) -> Self {
+    pub fn new(cluster_id: Str, config: Arc<DynamicConfig>, metadata: Arc<ArcSwap<Image>>) -> Self {
         let connections = Mutex::default();
         Self {
+            cluster_id,
             config,
             metadata,
             trace: BrokerTrace::default(),
@@ -254,7 +256,13 @@ impl Transactions {
         let mut connections = lock(&self.connections);
         let open = || {
             let Self { config, metadata, trace, .. } = self;
-            CoordinatorConnection::open(to, config.clone(), metadata.clone(), trace.clone())
+            CoordinatorConnection::open(
+                to,
+                self.cluster_id.clone(),
+                config.clone(),
+                metadata.clone(),
+                trace.clone(),
+            )
         };
         connections.entry(to).or_insert_with(open).clone()
     }

@@ -34,7 +34,7 @@ use crate::net::client::{ClientError, ClientOptions, Connection};
 use crate::quorum::raft::{is_cluster, replica};
 use crate::quorum::{
     Acknowledge, ChangeError, ChangeVoters, KRAFT_VERSIONS, QuorumHandle, QuorumStatus, Voter,
-    check_new_address,
+    WrongAddress, check_new_address,
 };
 use crate::warnings::warn_occasionally;
 
@@ -284,14 +284,18 @@ impl VoterChanges {
                 .collect()
         };
         let voters = self.quorum.voters();
-        // Behind NAT, no leader may be able to reach itself.
-        for voter in all.iter().filter(|voter| voter.replica.id != own_id) {
-            check_new_address(voter, &voters, &self.listener, &self.client).await.map_err(|error| {
-                let message = format!(
-                    "Invalid upgrade of {KRAFT_VERSION} to 1 because the advertised.listeners of a voter may be wrong: {error}"
-                );
-                ControllerError::new(ErrorCode::INVALID_UPDATE_VERSION, message)
-            })?;
+        for voter in &all {
+            let error = match check_new_address(voter, &voters, &self.listener, &self.client).await
+            {
+                Ok(()) => continue,
+                // Behind NAT, no leader may be able to reach itself.
+                Err(WrongAddress::Unreachable(..)) if voter.replica.id == own_id => continue,
+                Err(error) => error,
+            };
+            let message = format!(
+                "Invalid upgrade of {KRAFT_VERSION} to 1 because the advertised.listeners of a voter may be wrong: {error}"
+            );
+            return Err(ControllerError::new(ErrorCode::INVALID_UPDATE_VERSION, message));
         }
         let change = ChangeVoters::Upgrade(all);
         let outcome = if dry_run {
@@ -350,17 +354,17 @@ impl VoterChanges {
         key: ReplicaKey,
         at: &add_raft_voter_request::Listener,
     ) -> Result<(i16, i16), ControllerError> {
-        let change_done = async {
+        let exchange = async {
             let connection = Connection::open(&at.host, at.port, &self.client).await?;
             let request = ApiVersionsRequest {
                 client_software_name: Str::from_static("kraftig"),
                 client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
                 ..Default::default()
             };
-            connection.send(&request).await
+            let answer = tokio::time::timeout(self.change_timeout(), connection.send(&request));
+            answer.await.unwrap_or(Err(ClientError::ConnectTimeout(self.change_timeout())))
         };
-        let answer = tokio::time::timeout(self.change_timeout(), change_done).await;
-        let answer = answer.unwrap_or(Err(ClientError::ConnectTimeout(self.change_timeout())));
+        let answer = exchange.await;
         let answer = answer.and_then(|answer| match ErrorCode(answer.error_code) {
             ErrorCode::NONE => Ok(answer),
             error => Err(ClientError::ApiVersions(error)),

@@ -47,9 +47,8 @@ impl Leaders {
         let mut idle = std::mem::take(&mut *lock(&self.0));
         let mut tasks = JoinSet::new();
         for (leader, topics) in requests {
-            let peer = idle.remove(&leader).unwrap_or_else(|| {
-                Peer::with_timeout(leader, broker.dynamic.clone(), broker.metadata.clone(), TIMEOUT)
-            });
+            let peer =
+                idle.remove(&leader).unwrap_or_else(|| Peer::with_timeout(broker, leader, TIMEOUT));
             spawn_in(&mut tasks, request(peer, topics));
         }
         let deadline = Instant::now() + TIMEOUT;

@@ -1,4 +1,4 @@
-//! Tests of the detection of a second process with the same id. A script determines the responses.
+//! Tests of the checks of a voter's address. A script determines the responses.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::*;
 use crate::net::client::{ClientOptions, SharedSecurity};
-use crate::quorum::{Command, Peer, QuorumError};
+use crate::quorum::{Command, Peer, QuorumError, Voters};
 
 const OWN: u8 = 1;
 const CLUSTER_ID: &str = "4L6g3nShT-eMCtK--X86sw";
@@ -197,4 +197,30 @@ async fn a_clone_stops_when_it_first_finds_the_original() {
         assert!(stops_for(script, CLUSTER_ID).await.is_none(), "{script:?}");
     }
     assert!(stops_for(&[original; 2], "another").await.is_none());
+}
+
+#[tokio::test]
+async fn a_loopback_address_is_refused_if_another_voter_is_on_another_machine() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = listener.local_addr().unwrap().port();
+    drop(listener);
+    let at = |id, host: &str| Peer { id: NodeId(id), host: host.to_owned(), port };
+    let voter = &Voters::at(&[at(1, "127.0.0.1")], "CONTROLLER").voters[0];
+    let options = ClientOptions {
+        client_id: "check".to_owned(),
+        connect_timeout: Duration::from_mins(1),
+        max_response_bytes: 1000,
+        resets: false,
+        security: SharedSecurity::default(),
+    };
+    // Nothing connects to these addresses of RFC 5737. A sandbox may have one of them itself.
+    let mut elsewhere = ["198.51.100.2", "203.0.113.2"].into_iter();
+    let elsewhere = elsewhere.find(|ip| !kraftig_host::net::is_local(ip.parse().unwrap())).unwrap();
+    let check = async |other: &str| {
+        let voters = Voters::at(&[at(1, "192.0.2.1"), at(2, other)], "CONTROLLER");
+        check_new_address(voter, &voters, "CONTROLLER", &options).await
+    };
+    let (remote, local) = (check(elsewhere).await, check("127.0.0.1").await);
+    assert!(matches!(remote, Err(WrongAddress::Loopback(..))), "{remote:?}");
+    assert!(!matches!(local, Err(WrongAddress::Loopback(..))), "{local:?}");
 }

@@ -161,6 +161,10 @@ impl Link {
                 self.notify_driver(Command::Failed { to: self.peer.id, correlation });
                 continue;
             }
+            // The handshakes may have outlasted the request. Sending it would cost the connection.
+            if self.pending.has_changed().unwrap_or(true) {
+                continue;
+            }
             let Some(connection) = &self.connection else { continue };
             let answer = tokio::select! {
                 answer = exchange(connection, &self.shared, &request) => answer,
@@ -181,7 +185,7 @@ impl Link {
                     self.proven = true;
                     self.ended(None);
                     if let Some(peer) = leader {
-                        self.notify_driver(Command::Located { peer, itself: false, permit: None });
+                        self.notify_driver(Command::Located { peer, permit: None });
                     }
                     // The responding node is the right one: it checks the voter in the request, or
                     // that it is the leader. Errors and responses to EndQuorumEpoch prove nothing.
@@ -367,7 +371,8 @@ impl Link {
                 "{found} answers there. Unless the host name is about to get a new address, correct controller.quorum.voters, or node.id of that node"
             ));
             let misplaced = lock(&self.shared.misplaced).add(node, Instant::now());
-            let is_new = !self.shared.has_records.load(Ordering::Relaxed);
+            let is_new = !self.shared.has_records.load(Ordering::Relaxed)
+                && !self.shared.has_seen_leader.load(Ordering::Relaxed);
             if is_new && !self.shared.can_do_without(&misplaced) {
                 self.notify_driver(Command::Fail(QuorumError::OtherVoter { node, address, found }));
             }

@@ -209,16 +209,16 @@ impl Links {
         }
     }
 
-    /// Handles the address of the leader in a response. The addresses in the log have priority,
-    /// unless the leader cannot be reached there: the log of a node that was down may have a former
-    /// address.
-    pub(super) fn located(&mut self, leader: Peer, itself: bool) {
+    /// Handles the address of the leader in a message. The addresses in the log have priority, also
+    /// over the leader's own claim, which no node has checked. But the leader may have moved, so
+    /// this one is tried if it cannot be reached there.
+    pub(super) fn located(&mut self, leader: Peer) {
         let voters = lock(&self.shared.voters).clone();
         let logged = voters.address(leader.id, &self.listener);
         if leader.id.0 < 0 || logged.is_some() && voters.kraft_version == 0 {
             return;
         }
-        if let Some(logged) = logged.clone().filter(|_| !itself) {
+        if let Some(logged) = logged {
             if let Some(failed) = self.failed_address(leader.id) {
                 // The other node may know less than the log, so the two addresses are tried
                 // alternately.
@@ -227,8 +227,7 @@ impl Links {
             }
             return;
         }
-        if logged.is_none()
-            && let Some(other) = self.unlisted_leader.replace(leader.id)
+        if let Some(other) = self.unlisted_leader.replace(leader.id)
             && other != leader.id
             && voters.get(other).is_none()
         {

@@ -198,7 +198,10 @@ impl Fetcher {
 
     /// Closes the connection if all partitions have failed on it for [`RECONNECT_AFTER`].
     fn close_if_useless(&mut self) {
-        if self.partitions.values().any(|followed| followed.failing_since.is_none()) {
+        let is_fetched = |(key, followed): (&Key, &Followed)| {
+            followed.failing_since.is_none() && !self.bootstrapping.contains_key(key)
+        };
+        if self.partitions.iter().any(is_fetched) {
             self.failing_since = None;
         } else if self.failing_since.get_or_insert_with(Instant::now).elapsed() >= RECONNECT_AFTER {
             self.connection = None;

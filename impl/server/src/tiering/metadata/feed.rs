@@ -20,7 +20,7 @@ use tokio::time::{sleep, timeout};
 use super::reader::{PartitionReader, Position};
 use super::requests::{CONSUMER, check, exchange};
 use super::{MetadataTopic, log_error};
-use crate::broker::{Broker, Peer, auto_create};
+use crate::broker::{Peer, auto_create};
 use crate::storage::{Partition, Waiter};
 use crate::tiering::problems::Activity;
 use crate::tiering::{MIN_TICK, Tiering, blocking};
@@ -189,9 +189,9 @@ impl MetadataTopic {
 
 /// Reads partitions from their leader until it is dropped.
 async fn read_from(tiering: Arc<Tiering>, leader: NodeId, readers: Vec<Arc<PartitionReader>>) {
-    let (topic, Broker { dynamic, metadata, .. }) = (&tiering.topic, &*tiering.broker);
+    let topic = &tiering.topic;
     let limit = MAX_WAIT + tiering.broker.request_timeout();
-    let mut peer = Peer::with_timeout(leader, dynamic.clone(), metadata.clone(), limit);
+    let mut peer = Peer::with_timeout(&tiering.broker, leader, limit);
     loop {
         if leader == tiering.broker.id() {
             let Err(error) = topic.read_locally(&readers[0]).await;
