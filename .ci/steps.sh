@@ -225,6 +225,7 @@ optimized_searches() {
     step 'simulation of 100 seeds' "$KRAFTIG_SIMULATE" --seeds 100
     step 'simulation of 100 seeds with accidents' "$KRAFTIG_SIMULATE" --accidents --seeds 100
     step 'simulation of 100 seeds of each lasting fault' "$KRAFTIG_SIMULATE" --lasting --seeds 100
+    step 'simulation of 5 clusters with each lasting fault' "$KRAFTIG_SIMULATE" --cluster --lasting --seeds 5
     step 'the driver follows paths of the model' "$KRAFTIG_SIMULATE" --paths
     step 'simulation of 100 clusters' "$KRAFTIG_SIMULATE" --cluster --seeds 100
 }
@@ -401,8 +402,8 @@ part_simulation() {
     simulator
     step 'simulation of 1000 seeds' "$KRAFTIG_SIMULATE" --seeds 1000
     step 'simulation of 1000 seeds with accidents' "$KRAFTIG_SIMULATE" --accidents --seeds 1000
-    always step 'the table of lasting faults' lasting_faults
-    step 'simulation of 1000 seeds of each lasting fault' "$KRAFTIG_SIMULATE" --lasting --seeds 1000
+    always step 'the table of lasting faults of quorums' lasting_faults quorums --first-seed 10001 --seeds 1000
+    always step 'the table of lasting faults of clusters' lasting_faults clusters --cluster --first-seed 10001 --seeds 25
     step 'the driver follows 5000 walks of the model' "$KRAFTIG_SIMULATE" --paths --seeds 5000
     step 'simulation finds follows-strangers' fails 1 "$KRAFTIG_SIMULATE" --accidents --seeds 1000 --fault follows-strangers
     step 'simulation finds damaged-voter-forgets' fails 1 "$KRAFTIG_SIMULATE" --accidents --seeds 1000 --fault damaged-voter-forgets

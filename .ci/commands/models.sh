@@ -233,13 +233,16 @@ replays_to_the_byte() { # each run of a seed is identical, and its traces match 
     echo "2 passed, 0 failed"
 }
 
-lasting_faults() { # the table of the manual must be the result. With UPDATE_DOCS=1 it is written
+# lasting_faults NAME FLAG...: the table of the manual with this name must be the result. With UPDATE_DOCS=1 it is written.
+# Each build runs a cluster's seed in another way, so those results only have to be within their bounds.
+lasting_faults() {
     local page=docs/guarantees.md report table current
-    report=$("$KRAFTIG_SIMULATE" --lasting --seeds 100) || { echo "$report" && return 1; }
+    report=$("$KRAFTIG_SIMULATE" --lasting "${@:2}") || { echo "$report" && return 1; }
     table=$(grep '^|' <<<"$report")
-    current=$(awk -v table="$table" '/^<!-- end -->/ { skips = 0 } !skips; /^<!-- generated: lasting -->/ { print "\n" table "\n"; skips = 1 }' "$page")
+    current=$(awk -v table="$table" -v begin="<!-- generated: $1 -->" '/^<!-- end -->/ { skips = 0 } !skips; $0 == begin { print "\n" table "\n"; skips = 1 }' "$page")
     [ -z "${UPDATE_DOCS:-}" ] || echo "$current" >"$page"
-    diff "$page" - <<<"$current" || { echo "error: $page is out of date. UPDATE_DOCS=1 bash .ci/run 'table of lasting' writes it." && return 1; }
+    echo "$report"
+    [ "$2" = --cluster ] || diff "$page" - <<<"$current" || { echo "error: $page is out of date. UPDATE_DOCS=1 bash .ci/run 'table of lasting' writes it." && return 1; }
 }
 
 simulation_can_fail() {

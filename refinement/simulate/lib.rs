@@ -10,6 +10,8 @@
 #[doc(hidden)]
 pub mod cluster;
 pub mod known_bugs;
+#[doc(hidden)]
+pub mod lasting;
 mod output;
 #[doc(hidden)]
 pub mod quorum;
@@ -23,7 +25,7 @@ use std::process::ExitCode;
 use clap::Parser;
 
 use crate::cluster::batch::{self, Bug};
-use crate::quorum::lasting::{self, Scenario};
+use crate::lasting::Scenario;
 
 /// Simulator of kraftig's quorum, and of whole clusters.
 ///
@@ -61,9 +63,10 @@ struct Cli {
     #[arg(long, conflicts_with_all = ["cluster", "accidents", "nodes", "traces", "threads"])]
     paths: bool,
     /// Keep one fault of a quorum, and measure the time until the next commit. Runs the seeds for
-    /// each of these scenarios, by default for all. Each seed chooses its voters and delays.
+    /// each of these scenarios, by default for all. Each seed chooses its voters and delays. With
+    /// --cluster these are whole nodes, and the changes go through three brokers.
     #[arg(long, value_name = "SCENARIO", num_args = 0.., value_delimiter = ',',
-          conflicts_with_all = ["cluster", "accidents", "paths", "nodes"])]
+          conflicts_with_all = ["accidents", "paths", "nodes", "beyond_guarantees", "damage", "tiering", "mishaps", "workloads", "plan", "shrink", "keep_going", "max_excused", "known_bugs", "list_known_bugs"])]
     lasting: Option<Vec<Scenario>>,
     /// Number of seeds to run.
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
@@ -111,6 +114,7 @@ Examples of paths of the model:
 Examples of a cluster:
   kraftig-simulate --cluster --seeds 1000 --json
   kraftig-simulate --cluster --damage                                   # damaged files in each seed
+  kraftig-simulate --cluster --lasting slow-disks                       # until brokers can commit
   kraftig-simulate --cluster --seeds 1 --first-seed 42 --traces run     # see run/simulation.log
   kraftig-simulate --fault truncation-keeps-epochs --shrink             # the faults that it needs
   kraftig-simulate --cluster --known-bugs marker                        # seeds until each is found
@@ -145,13 +149,8 @@ fn simulate(cli: &Cli) -> Result<ExitCode, String> {
     }
     let needs_cluster = cli.fault.as_deref().is_some_and(|name| quorum::fault(name).is_none());
     if let Some(scenarios) = &cli.lasting {
-        let flags = &cli.of_cluster;
-        if needs_cluster || flags.imply_cluster() || flags.first_given().is_some() {
-            return Err(
-                "--lasting is for the simulation of the quorum. It cannot be used with the \
-                        options and the faults of --cluster"
-                    .to_owned(),
-            );
+        if !cli.cluster && (needs_cluster || cli.of_cluster.first_given().is_some()) {
+            return Err("--lasting needs --cluster for the options and faults of clusters".into());
         }
         return lasting::simulate(cli, scenarios);
     }

@@ -14,8 +14,9 @@ use tokio::task::{JoinHandle, spawn_local};
 use super::anomaly::Anomaly;
 use super::plan::{self, Plan};
 use super::settings::Settings;
-use super::workloads::Mishaps;
+use super::workloads::{Commits, Mishaps};
 use super::world::{Bucket, Lifetime, broker_address};
+use crate::lasting::Condition;
 
 /// The run, as its workloads and its nemesis see it. Clones refer to the same run.
 #[derive(Clone)]
@@ -26,6 +27,7 @@ struct Shared {
     settings: Settings,
     bucket: Bucket,
     mishaps: Mishaps,
+    commits: Commits,
     has_faults: watch::Sender<bool>,
     lifetimes: watch::Sender<Vec<Lifetime>>,
     /// The first one.
@@ -44,6 +46,7 @@ impl Context {
             settings: plan.settings.clone(),
             bucket: Bucket::new(plan::random(plan.seed, "bucket")),
             mishaps: Mishaps::default(),
+            commits: Commits::default(),
             has_faults: watch::Sender::new(true),
             lifetimes: watch::Sender::default(),
             anomaly: RefCell::default(),
@@ -64,6 +67,15 @@ impl Context {
 
     pub(crate) fn mishaps(&self) -> &Mishaps {
         &self.0.mishaps
+    }
+
+    /// Returns the fault that lasts with its delays, if the seed has one.
+    pub(crate) fn condition(&self) -> Option<Condition> {
+        self.settings().scenario.map(|scenario| Condition::new(scenario, self.0.seed))
+    }
+
+    pub(crate) fn commits(&self) -> &Commits {
+        &self.0.commits
     }
 
     /// Returns random numbers for a purpose, other ones with each call.

@@ -10,6 +10,7 @@ pub mod anomaly;
 pub mod batch;
 pub mod cases;
 mod context;
+mod lasting;
 pub mod late_expansion;
 pub mod nemesis;
 pub mod plan;

@@ -3,9 +3,11 @@
 use fastrand::Rng;
 use serde::{Deserialize, Serialize};
 
+use super::lasting;
 use super::nemesis::{self, Planned};
 use super::settings::{Mode, Settings};
 use super::workloads::Workload;
+use crate::lasting::Scenario;
 
 /// The limits of an edited plan.
 const MAX_DISKS: usize = 8;
@@ -28,6 +30,8 @@ pub struct Choices {
     pub has_tiering: bool,
     /// Whether every seed has mishaps, and no other faults. By default none has.
     pub has_mishaps: bool,
+    /// The fault that lasts in every seed, which has no other one.
+    pub scenario: Option<Scenario>,
 }
 
 /// The input of a run. Equal plans result in equal runs.
@@ -41,6 +45,10 @@ pub struct Plan {
 
 impl Plan {
     pub fn new(seed: u64, choices: &Choices) -> Self {
+        if let Some(scenario) = choices.scenario {
+            let faults = vec![nemesis::lasting(&mut random(seed, "faults"))];
+            return Self { seed, settings: lasting::settings(scenario, seed), faults };
+        }
         let mut settings = Settings::new(choices, &mut random(seed, "settings"));
         if settings.has_mishaps {
             let faults = nemesis::mishaps(&settings, &mut random(seed, "faults"));
@@ -65,7 +73,12 @@ impl Plan {
     pub fn check(&self) -> Result<(), String> {
         let Settings { nodes, workloads, faults_ms, .. } = &self.settings;
         let is_single = self.settings.has_mishaps && self.settings.is_single_node();
-        let is_cluster = (is_single || (3..=5).contains(&nodes.len()))
+        let has_own_nodes = |scenario| lasting::settings(scenario, self.seed).nodes == *nodes;
+        if !self.settings.scenario.is_none_or(has_own_nodes) {
+            return Err("a scenario needs the nodes of its seed: restore these two".to_owned());
+        }
+        let has_any_size = is_single || self.settings.scenario.is_some();
+        let is_cluster = (has_any_size || (3..=5).contains(&nodes.len()))
             && nodes.iter().zip(1..).all(|(node, id)| node.id == id)
             && nodes.iter().all(|node| (1..=MAX_DISKS).contains(&node.disks))
             && nodes.iter().any(|node| node.is_broker)

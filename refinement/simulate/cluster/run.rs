@@ -111,7 +111,7 @@ fn inject_faults(
     let end = world.now() + Duration::from_millis(context.settings().faults_ms);
     loop {
         world.step()?;
-        if world.now() >= end || late.has_occurred() {
+        if world.now() >= end || late.has_occurred() || !context.has_faults() {
             break;
         }
         nemesis.step();

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::plan::{self, Choices};
 use super::workloads::{Removal, Workload};
+use crate::lasting::Scenario;
 
 /// The name and the password of the only user of the listener with SASL.
 pub(crate) const SASL_USER: &str = "admin";
@@ -84,6 +85,9 @@ pub struct Settings {
     /// Whether the faults are mishaps, which have clients of their own.
     #[serde(default)]
     pub has_mishaps: bool,
+    /// The fault that lasts, which has clients of its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scenario: Option<Scenario>,
 }
 
 /// Returns one of the values.
@@ -165,6 +169,7 @@ impl Settings {
             removal: pick(random, &Removal::ALL),
             has_damage,
             has_mishaps: choices.has_mishaps,
+            scenario: None,
         };
         if choices.has_mishaps {
             settings.prepare_mishaps(is_single, of_mishaps);

@@ -18,16 +18,7 @@ use super::node::{Caller, Node, Settings, SharedClaim, SimulatedEnvironment, id,
 use super::random::Random;
 use super::{Counts, Failure, Fault, Options};
 
-/// The period in which faults are injected.
-const FAULT_PERIOD: Duration = Duration::from_secs(20);
-/// Maximum time for the quorum to recover afterwards. An election takes up to two election
-/// timeouts, and a few may fail.
-const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
-/// The same with accidents. The operator may have to act first, and a stranger is remembered for
-/// 10 s.
-const ACCIDENT_TIMEOUT: Duration = Duration::from_mins(1);
-
-enum ScheduledEvent {
+pub(super) enum ScheduledEvent {
     /// A request arrives at a node.
     Request { caller_id: Caller, to: usize, request: Request, claim: SharedClaim },
     /// A response arrives at a node.
@@ -77,7 +68,7 @@ pub(super) struct Cluster {
     pub(super) faults_ended: bool,
     /// The number of batches that every node must deliver: those that were committed when the first
     /// append after the faults was acknowledged.
-    goal: Option<usize>,
+    pub(super) goal: Option<usize>,
 }
 
 impl Cluster {
@@ -137,33 +128,6 @@ impl Cluster {
         self.nodes[index(id)].directory()
     }
 
-    /// Runs until the quorum has recovered from all faults, and stops it.
-    pub(super) fn run(&mut self) -> Result<(), Failure> {
-        self.start_all();
-        self.after(Duration::ZERO, ScheduledEvent::Append);
-        self.after(Duration::from_secs(1), ScheduledEvent::Snapshot);
-        self.after(Duration::from_secs(3), ScheduledEvent::InjectFault);
-        self.after(FAULT_PERIOD, ScheduledEvent::EndFaults);
-        if self.accidents.is_enabled {
-            self.after(Duration::from_secs(2), ScheduledEvent::Operate);
-        }
-        let timeout = if self.accidents.is_enabled { ACCIDENT_TIMEOUT } else { RECOVERY_TIMEOUT };
-        while let Some(((at, _), scheduled_event)) = self.schedule.pop_first() {
-            self.now = at;
-            self.process_event(scheduled_event)?;
-            if self.is_together() {
-                return self.stop_all();
-            }
-            if self.now > FAULT_PERIOD + timeout {
-                break;
-            }
-        }
-        Err(match self.accidents.current {
-            Some(accident) if self.goal.is_some() => Failure::Unresolved(id(accident.victim)),
-            _ => Failure::NoProgress(timeout),
-        })
-    }
-
     /// Schedules the start of all nodes.
     pub(super) fn start_all(&mut self) {
         for node in 0..self.nodes.len() {
@@ -171,19 +135,24 @@ impl Cluster {
         }
     }
 
+    /// Processes the next event. Returns whether there was one.
+    pub(super) fn run_next(&mut self) -> Result<bool, Failure> {
+        let Some(((at, _), scheduled_event)) = self.schedule.pop_first() else { return Ok(false) };
+        self.now = at;
+        self.process_event(scheduled_event).map(|()| true)
+    }
+
     /// Processes the events of the next `duration`.
     pub(super) fn run_for(&mut self, duration: Duration) -> Result<(), Failure> {
         let end = self.now + duration;
-        while let Some(next) = self.schedule.first_entry().filter(|next| next.key().0 <= end) {
-            self.now = next.key().0;
-            let scheduled_event = next.remove();
-            self.process_event(scheduled_event)?;
+        while self.schedule.first_key_value().is_some_and(|((at, _), _)| *at <= end) {
+            self.run_next()?;
         }
         self.now = end;
         Ok(())
     }
 
-    fn after(&mut self, delay: Duration, scheduled_event: ScheduledEvent) {
+    pub(super) fn after(&mut self, delay: Duration, scheduled_event: ScheduledEvent) {
         self.sequence_number += 1;
         self.schedule.insert((self.now + delay, self.sequence_number), scheduled_event);
     }
@@ -194,11 +163,6 @@ impl Cluster {
             ScheduledEvent::Request { to, claim, .. } => *to != node || !matches(claim.as_deref()),
             _ => true,
         });
-    }
-
-    fn is_together(&self) -> bool {
-        self.accidents.current.is_none()
-            && self.goal.is_some_and(|goal| self.nodes.iter().all(|node| node.delivered >= goal))
     }
 
     pub(super) fn stop_all(&mut self) -> Result<(), Failure> {
@@ -365,7 +329,7 @@ impl Cluster {
         }
     }
 
-    fn crashed(&mut self, node: usize) {
+    pub(super) fn crashed(&mut self, node: usize) {
         self.counts.leaders_lost += u64::from(self.nodes[node].leads.is_some());
         drop(self.nodes[node].end());
         let delay = if self.faults_ended { Duration::ZERO } else { self.random.millis(10..=4_000) };
@@ -391,7 +355,7 @@ impl Cluster {
         }
     }
 
-    fn stop(&mut self, node: usize) -> Result<(), Failure> {
+    pub(super) fn stop(&mut self, node: usize) -> Result<(), Failure> {
         self.drive(node, Driver::settle)?;
         let led = self.nodes[node].leads.is_some();
         let Some(mut driver) = self.nodes[node].end() else { return Ok(()) };
@@ -528,22 +492,6 @@ impl Cluster {
         Ok(())
     }
 
-    // ---------- faults and clients
-
-    /// Appends as a client to a node that considers itself the leader.
-    fn append(&mut self) -> Result<(), Failure> {
-        let delay = self.random.pick(&[2, 20, 100, 300]);
-        let delay = self.random.millis(1..=delay);
-        self.after(delay, ScheduledEvent::Append);
-        let leaders: Vec<(usize, _)> =
-            self.nodes.iter().filter_map(|node| Some((node.index, node.leads?))).collect();
-        if leaders.is_empty() {
-            return Ok(());
-        }
-        let (node, epoch) = self.random.pick(&leaders);
-        self.append_to(node, epoch)
-    }
-
     /// Appends a few batches to a node that leads `epoch`.
     pub(super) fn append_to(&mut self, node: usize, epoch: Epoch) -> Result<(), Failure> {
         let mut batches = Vec::new();
@@ -569,87 +517,5 @@ impl Cluster {
         })?;
         self.nodes[node].pending.append(&mut pending);
         Ok(())
-    }
-
-    /// Returns the leader in most cases, otherwise a random node.
-    pub(super) fn pick_node(&mut self) -> usize {
-        let leader = self.nodes.iter().position(|node| node.leads.is_some());
-        match leader {
-            Some(leader) if self.random.percent(60) => leader,
-            _ => self.random.below(self.nodes.len() as u64) as usize,
-        }
-    }
-
-    fn inject_fault(&mut self) -> Result<(), Failure> {
-        if self.faults_ended {
-            return Ok(());
-        }
-        let delay = self.random.millis(100..=3_000);
-        self.after(delay, ScheduledEvent::InjectFault);
-        let (node, nodes) = (self.pick_node(), self.nodes.len());
-        match self.random.below(12) {
-            0..=2 => {
-                self.counts.cuts += 1;
-                self.network.isolate(node, nodes);
-            }
-            3 => {
-                self.counts.cuts += 1;
-                self.network.split(&mut self.random, nodes);
-            }
-            4 => {
-                self.counts.cuts += 1;
-                let to = self.random.below(nodes as u64) as usize;
-                self.network.cut_one_way(node, to);
-            }
-            5 | 6 => {
-                self.counts.heals += u64::from(self.network.is_cut());
-                self.network.reconnect();
-            }
-            7 | 8 if self.accidents.is_latent_on(node) => {}
-            7 | 8 => {
-                let changes = self.random.pick(&[3, 10, 50]);
-                self.nodes[node].disk.power_off_after(self.random.below(changes));
-            }
-            9 => {
-                // Either all nodes or a random subset.
-                let percent = self.random.pick(&[50, 100]);
-                for node in 0..nodes {
-                    let may_lose_power =
-                        self.nodes[node].driver.is_some() && !self.accidents.is_latent_on(node);
-                    if self.random.percent(percent) && may_lose_power {
-                        self.nodes[node].disk.power_off();
-                        self.counts.power_losses += 1;
-                        self.crashed(node);
-                    }
-                }
-            }
-            10 => match self.random.below(3) {
-                0 => self.drive(node, Driver::resign)?,
-                1 if self.nodes[node].driver.is_some() => {
-                    self.counts.kills += 1;
-                    self.crashed(node);
-                }
-                _ => {
-                    self.counts.stops += u64::from(self.nodes[node].driver.is_some());
-                    self.stop(node)?;
-                    self.after(Duration::from_millis(500), ScheduledEvent::Start { node });
-                }
-            },
-            _ => self.network.change(&mut self.random),
-        }
-        Ok(())
-    }
-
-    /// Ends all faults and starts all stopped nodes.
-    fn end_faults(&mut self) {
-        self.faults_ended = true;
-        self.network = Network::good();
-        for node in 0..self.nodes.len() {
-            self.nodes[node].pending.clear();
-            if self.nodes[node].disk.is_on() {
-                self.nodes[node].keep_power();
-            }
-            self.after(Duration::ZERO, ScheduledEvent::Start { node });
-        }
     }
 }

@@ -21,11 +21,12 @@ mod cluster;
 mod command;
 mod disks;
 mod invariants;
-pub mod lasting;
+mod lasting;
 mod network;
 mod node;
 pub mod paths;
-mod random;
+pub(crate) mod random;
+mod random_faults;
 pub mod seeds;
 mod snapshots;
 pub mod traces;
@@ -43,8 +44,10 @@ use kraftig_spec::types::{NodeId, Offset, SnapshotId};
 
 use cluster::Cluster;
 pub(crate) use command::{fault, simulate};
-use lasting::{Condition, Pause, Scenario};
+pub(crate) use lasting::pauses;
 use seeds::{Outcome, seeds};
+
+use crate::lasting::{Condition, Pause, Scenario, WORST_CASE};
 
 /// An intentional fault that a run must detect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -222,7 +225,7 @@ pub enum Failure {
     #[error("{} s after the last fault, no leader has committed a value that all nodes know", .0.as_secs())]
     NoProgress(Duration),
     /// Nothing was committed for far longer than a lasting fault allows.
-    #[error("no commit within {} times the bound of {:.1} s, and {epochs} new epochs", lasting::WORST_CASE, .bound.as_secs_f64())]
+    #[error("no commit within {} times the bound of {:.1} s, and {epochs} new epochs", WORST_CASE, .bound.as_secs_f64())]
     Stalled {
         /// The bound of the scenario.
         bound: Duration,

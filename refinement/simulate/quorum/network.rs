@@ -11,13 +11,12 @@ use kraftig_spec::types::Offset;
 use kraftig_wire::batch::BatchHeader;
 
 use super::random::Random;
+use crate::lasting::{Link, retransmissions};
 
 /// The position of a batch's checksum, which covers all that follows it.
 const CHECKSUM_AT: usize = 17;
 /// Maximum delay of a message.
 pub(super) const MAX_DELAY: Duration = Duration::from_secs(4);
-/// The time after which TCP on Linux first repeats a lost packet. It doubles with each attempt.
-const RETRANSMISSION: Duration = Duration::from_millis(200);
 
 pub(super) struct Network {
     /// Disconnected pairs: sender and receiver.
@@ -70,9 +69,8 @@ impl Network {
         self.cut.insert((from, to));
     }
 
-    /// Disconnects both directions between two nodes.
-    pub(super) fn cut_link(&mut self, one: usize, other: usize) {
-        self.cut.extend([(one, other), (other, one)]);
+    pub(super) fn cut_links(&mut self, links: &[Link]) {
+        self.cut.extend(links);
     }
 
     pub(super) fn reconnect(&mut self) {
@@ -96,18 +94,9 @@ impl Network {
         let delay = |_| {
             let is_late = self.has_anomalies && random.percent(1);
             let most = if is_late { MAX_DELAY.as_micros() as u64 } else { *self.delay_us.end() };
-            random.micros(*self.delay_us.start()..=most) + self.retransmissions(random)
+            random.micros(*self.delay_us.start()..=most) + retransmissions(self.packet_loss, random)
         };
         (0..copies).map(delay).collect()
-    }
-
-    /// Returns the time until a packet is not lost.
-    fn retransmissions(&self, random: &mut Random) -> Duration {
-        let mut delay = Duration::ZERO;
-        while self.packet_loss > 0 && random.percent(self.packet_loss) {
-            delay = delay * 2 + RETRANSMISSION;
-        }
-        delay
     }
 
     /// Damages the records of a few responses at positions that the checksum covers.

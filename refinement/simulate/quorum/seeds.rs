@@ -6,8 +6,8 @@ use std::sync::{Mutex, PoisonError};
 
 use kraftig_host::sync::lock;
 
-use super::lasting::Pause;
 use super::{Counts, Options, Run, run};
+use crate::lasting::Pause;
 
 /// The result of several seeds. It does not depend on the number of threads.
 pub struct Outcome {

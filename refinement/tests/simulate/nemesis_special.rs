@@ -22,6 +22,7 @@ fn some_seeds_have_each_special_fault() {
         Kind::DamagedPair,
         Kind::DamagedLeader,
         Kind::FailingStore,
+        Kind::SwappedAddresses,
     ] {
         assert!(kinds.contains(&kind), "{kind:?}");
     }

@@ -1,7 +1,10 @@
 //! Tests of `cluster::plan`.
 
+use std::collections::BTreeSet;
+
 use kraftig_refinement::cluster::plan::{Choices, Plan};
 use kraftig_refinement::cluster::settings::Settings;
+use kraftig_refinement::lasting::Scenario;
 
 #[test]
 fn seeds_begin_with_each_newer_level() {
@@ -35,6 +38,17 @@ fn mishaps_strike_single_nodes_and_clusters() {
     }
     let single = plans.iter().filter(|plan| plan.settings.is_single_node()).count();
     assert!((120..180).contains(&single), "{single}");
+}
+
+#[test]
+fn a_scenario_has_three_to_seven_voters_beside_the_brokers() {
+    let choices = Choices { scenario: Some(Scenario::SlowDisks), ..Choices::default() };
+    let mut plans: Vec<_> = (1..=50).map(|seed| Plan::new(seed, &choices)).collect();
+    assert_eq!(plans.iter().find_map(|plan| plan.check().err()), None);
+    let sizes: BTreeSet<usize> = plans.iter().map(|plan| plan.settings.nodes.len()).collect();
+    assert_eq!(sizes, (6..=10).collect());
+    plans[0].settings.nodes.pop();
+    assert!(plans[0].check().unwrap_err().contains("the nodes of its seed"));
 }
 
 #[test]

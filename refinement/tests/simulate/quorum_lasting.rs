@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::ValueEnum as _;
-use kraftig_refinement::quorum::lasting::{Pause, Scenario, are_in_time};
+use kraftig_refinement::lasting::{Pause, Scenario, are_in_time};
 use kraftig_refinement::quorum::seeds::seeds;
 use kraftig_refinement::quorum::{Failure, Fault, Options, run};
 use kraftig_spec::quorum::mutant::Mutant;

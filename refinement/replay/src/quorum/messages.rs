@@ -1,5 +1,8 @@
 //! The messages of all nodes according to the senders' traces. Every received message must be one
 //! of them.
+//!
+//! A host name may lead to another node than the intended one. So any node may receive a request.
+//! The wrong node must refuse it, unless the sender does not depend on who has responded.
 
 use std::collections::{HashMap, HashSet};
 
@@ -17,7 +20,8 @@ type Key = (NodeId, NodeId, Request);
 
 #[derive(Default)]
 pub(super) struct Messages {
-    sent: HashSet<Key>,
+    /// The requests with their senders.
+    sent: HashSet<(NodeId, Request)>,
     /// The responses that were sent and not received yet.
     given: HashMap<Key, Vec<SentResponse>>,
     /// The control records of leaders, by epoch and offset.
@@ -52,10 +56,6 @@ pub fn sender(request: &Request) -> NodeId {
     }
 }
 
-/// A placeholder for nodes that are only known by their addresses
-/// (`controller.quorum.bootstrap.servers`).
-const UNKNOWN_NODE: NodeId = NodeId(-1);
-
 /// The replica id of a client that reads the log. It has no trace, and never counts as a voter.
 const CLIENT: NodeId = NodeId(-1);
 
@@ -65,9 +65,9 @@ fn requester(node: NodeId, request: &Request) -> NodeId {
     if sender(request) == CLIENT { CLIENT } else { node }
 }
 
-/// Returns the receiver of a request, or the placeholder if the sender knows only its address.
-fn known(to: NodeId) -> NodeId {
-    if to < UNKNOWN_NODE { UNKNOWN_NODE } else { to }
+/// Returns whether a node is only known by its address (`controller.quorum.bootstrap.servers`).
+fn is_unnamed(node: NodeId) -> bool {
+    node.0 < 0
 }
 
 /// Returns the request as it was sent. The receiver can change `may_park` of a fetch.
@@ -99,19 +99,17 @@ fn with_chunk(given: &Response<ReadFrom>, sent: &Response<Vec<Batch<u32>>>) -> R
 
 impl Messages {
     /// Adds a request that `from` may send from now on.
-    pub(super) fn record_request(&mut self, from: NodeId, to: NodeId, request: &Request) {
-        self.sent.insert((from, known(to), as_sent(request)));
+    pub(super) fn record_request(&mut self, from: NodeId, request: &Request) {
+        self.sent.insert((from, as_sent(request)));
     }
 
-    pub(super) fn was_sent(&self, to: NodeId, request: &Request) -> Result<(), String> {
-        let key = (sender(request), to, as_sent(request));
-        let somewhere = (key.0, UNKNOWN_NODE, key.2.clone());
+    pub(super) fn was_sent(&self, request: &Request) -> Result<(), String> {
+        let from = sender(request);
         let is_fetch = matches!(request, Request::Fetch(_) | Request::FetchSnapshot(_));
-        let is_of_client = is_fetch && key.0 == CLIENT;
-        if is_of_client || self.sent.contains(&key) || self.sent.contains(&somewhere) {
+        if is_fetch && from == CLIENT || self.sent.contains(&(from, as_sent(request))) {
             return Ok(());
         }
-        Err(format!("received {request:?}, which node {} had not sent", key.0))
+        Err(format!("received {request:?}, which node {from} had not sent"))
     }
 
     /// Adds the response of `by` to a request. `log` is the content of its log.
@@ -156,11 +154,11 @@ impl Messages {
     ) {
         let Some((giver, index)) = self.find(to, by, request, response) else { return };
         self.received += 1;
-        // The node at an address is unknown. Responses from there are not removed, because another
-        // node may have sent them.
-        let sure = known(by) != UNKNOWN_NODE;
+        // That of another node than `by` is not removed, because a third one may have sent it.
         let key = (requester(to, request), giver, as_sent(request));
-        if sure && let Some(given) = self.given.get_mut(&key) {
+        if giver == by
+            && let Some(given) = self.given.get_mut(&key)
+        {
             given.remove(index);
         }
         let Answer::Fetch(FetchAnswer { records: Some(batches), .. }) = &response.answer else {
@@ -184,10 +182,20 @@ impl Messages {
         let is_of = |by: NodeId, given: &[SentResponse]| {
             given.iter().position(|given| self.is(given, response)).map(|index| (by, index))
         };
-        if known(by) != UNKNOWN_NODE {
-            return is_of(by, self.given.get(&(to, by, request))?);
+        let intended = self.given.get(&(to, by, request.clone())).and_then(|it| is_of(by, it));
+        let may_be_of_any = is_unnamed(by)
+            || response.error != Error::None
+            || match request {
+                // The request names its receiver, which refuses it if it is another one.
+                Request::Vote(_) | Request::BeginQuorumEpoch(_) => false,
+                // The sender only stops repeating it.
+                Request::EndQuorumEpoch(_) => true,
+                // Only the leader of the epoch can respond without an error, and it names itself.
+                Request::Fetch(_) | Request::FetchSnapshot(_) => response.leader != Some(by),
+            };
+        if intended.is_some() || !may_be_of_any {
+            return intended;
         }
-        // The response came from an address, so any node may have sent it.
         let of = |key: &Key| key.0 == to && key.2 == request;
         self.given.iter().filter(|(key, _)| of(key)).find_map(|(key, given)| is_of(key.1, given))
     }

@@ -168,7 +168,7 @@ impl Node {
         let local = self.running.as_ref()?.config.local.id;
         let why = match self.next.as_ref()?.as_ref().ok()? {
             TraceRecord::Event(Event::Requested { request } | Event::Rejected { request }) => {
-                messages.was_sent(local, request).err()
+                messages.was_sent(request).err()
             }
             TraceRecord::Event(Event::Answered { from, request, response }) => {
                 messages.was_given(local, *from, request, response).err()
@@ -389,8 +389,8 @@ impl Running {
         }
         let sent_requests = requests(&self.state);
         if sent_requests != self.sent_requests {
-            for (to, request) in &sent_requests {
-                messages.record_request(self.config.local.id, *to, request);
+            for (_, request) in &sent_requests {
+                messages.record_request(self.config.local.id, request);
             }
             self.sent_requests = sent_requests;
         }

@@ -145,6 +145,7 @@ impl Options {
                 has_damage: flags.damage,
                 has_tiering: flags.tiering,
                 has_mishaps: flags.mishaps,
+                scenario: None,
             },
             plan_file: None,
             bug: bug.transpose()?,
@@ -208,6 +209,9 @@ impl Options {
             }
             if self.choices.has_mishaps {
                 add("--mishaps");
+            }
+            if let Some(scenario) = self.choices.scenario {
+                add(&format!("--lasting {scenario}"));
             }
         }
         if let Some(bug) = &self.bug {

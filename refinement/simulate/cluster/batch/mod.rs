@@ -29,6 +29,7 @@ use std::time::Instant;
 
 use super::plan::Plan;
 use crate::Cli;
+use crate::lasting::{Condition, Failed, Pause, Scenario};
 use crate::output::{self, Progress};
 pub(crate) use bug::Bug;
 use failure::Failure;
@@ -51,23 +52,53 @@ pub(crate) fn simulate(cli: &Cli) -> Result<ExitCode, String> {
     if let Some(patterns) = &cli.of_cluster.known_bugs {
         return known_bugs::search_all(&options, patterns);
     }
+    let started = Instant::now();
+    let progress = Progress::new(options.seeds, "seeds");
+    let (batch, study) = run(&options, |done| progress.show(done))?;
+    drop(progress);
+    let report = Report::new(&options, &batch, study.as_ref(), started.elapsed());
+    output::print(&report.text(), report.verdict)
+}
+
+/// Runs the seeds of a command line with a fault that lasts, until one fails.
+pub(crate) fn pauses(
+    cli: &Cli,
+    scenario: Scenario,
+    progress: &(dyn Fn(u64) + Sync),
+) -> Result<Result<Vec<Pause>, Failed>, String> {
+    let mut options = Options::new(cli)?;
+    options.choices.scenario = Some(scenario);
+    let (batch, study) = run(&options, progress)?;
+    if let Some(study) = study {
+        return Ok(Err(Failed {
+            seed: study.plan.seed,
+            report: report::of_failure(&options, &study),
+        }));
+    }
+    if batch.pauses.len() as u64 != options.seeds {
+        return Err(format!("a seed of {scenario} has ended before its fault"));
+    }
+    let pause =
+        |(seed, length)| Pause { length, bound: Condition::new(scenario, seed).bound(true) };
+    Ok(Ok(batch.pauses.into_iter().map(pause).collect()))
+}
+
+/// Runs the seeds, and studies the first that fails.
+fn run(options: &Options, progress: impl Fn(u64)) -> Result<(Batch, Option<Study>), String> {
     if let Some(directory) = &options.traces {
         files::check(directory)?;
     }
-    let started = Instant::now();
     let (batch, logged) = if options.seeds == 1 {
-        let run = run_with_logs(&options, &options.plan(options.first_seed))?;
+        let run = run_with_logs(options, &options.plan(options.first_seed))?;
         let mut batch = Batch::default();
         batch.add(options.first_seed, &run);
         (batch, Some(run))
     } else {
-        let progress = Progress::new(options.seeds, "seeds");
-        (seeds::run(&options, |done| progress.show(done))?, None)
+        (seeds::run(options, progress)?, None)
     };
-    let study = batch.failed.first().map(|(seed, failure)| study(&options, *seed, failure, logged));
+    let study = batch.failed.first().map(|(seed, failure)| study(options, *seed, failure, logged));
     let study = study.transpose()?;
-    let report = Report::new(&options, &batch, study.as_ref(), started.elapsed());
-    output::print(&report.text(), report.verdict)
+    Ok((batch, study))
 }
 
 /// Runs a plan with logs, and writes its files if the user wants them.

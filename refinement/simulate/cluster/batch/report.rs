@@ -117,11 +117,7 @@ impl<'a> Report<'a> {
             if self.options.keeps_going {
                 write_failed_seeds(text, &self.batch.failed)?;
             }
-            write_failure(text, study)?;
-            write_history(text, study)?;
-            let command = self.options.command(study.plan.seed, study.plan_file.as_deref());
-            writeln!(text, "\nThe same run again, with its files:")?;
-            writeln!(text, "  {command} --traces DIR")?;
+            text.push_str(&of_failure(self.options, study));
         }
         if self.options.prints_json {
             writeln!(text, "\n{}", self.json())?;
@@ -248,6 +244,16 @@ impl<'a> Report<'a> {
             "seconds": seconds(self.elapsed),
         })
     }
+}
+
+/// Returns the part of a report that describes a failed seed.
+pub(super) fn of_failure(options: &Options, study: &Study) -> String {
+    let mut text = String::new();
+    write_failure(&mut text, study)
+        .and_then(|()| write_history(&mut text, study))
+        .expect("a string accepts all text");
+    let command = options.command(study.plan.seed, study.plan_file.as_deref());
+    format!("{text}\nThe same run again, with its files:\n  {command} --traces DIR\n")
 }
 
 /// Returns the events that a batch must have, and has not had. A single seed, or seeds without some

@@ -8,6 +8,7 @@ use super::flags::Options;
 use super::job::Run;
 use super::parallel;
 use super::rules::Rules;
+use crate::cluster::workloads::lasting::PAUSE_MS;
 
 /// The beginning of the counts of faults. The rest of such a name is the kind of the fault.
 const FAULT_PREFIX: &str = "fault.";
@@ -23,6 +24,8 @@ pub(super) struct Batch {
     /// What the replay has checked, by subject.
     pub(super) checked: BTreeMap<String, u64>,
     pub(super) rules: Rules,
+    /// The seeds with a fault that lasts, and their longest times without a commit.
+    pub(super) pauses: Vec<(u64, Duration)>,
     /// The failed seeds, the lowest first.
     pub(super) failed: Vec<(u64, Failure)>,
 }
@@ -36,6 +39,7 @@ impl Batch {
         self.clean_seeds += 1;
         self.simulated += run.simulated;
         self.rules.merge(&run.rules);
+        self.pauses.extend(run.counts.get(PAUSE_MS).map(|ms| (seed, Duration::from_millis(*ms))));
         for (name, count) in &run.counts {
             let sum = match name.strip_prefix(FAULT_PREFIX) {
                 Some(kind) => self.faults.entry(kind.to_owned()),

@@ -20,6 +20,7 @@ use super::guarantee::Guarantee;
 use super::links::Links;
 use super::machine::DiskErrors;
 use super::operator::Operator;
+use super::slowness::Slowness;
 use crate::cluster::context::Context;
 use crate::cluster::settings::Settings;
 use crate::cluster::wire::Message;
@@ -31,6 +32,7 @@ pub(super) struct Cluster {
     pub(super) process: Process,
     pub(super) operator: Operator,
     pub(super) links: Links,
+    pub(super) slowness: RefCell<Slowness>,
     pub(super) guarantee: RefCell<Guarantee>,
     /// The nodes whose processes and disks a script controls.
     pub(super) claimed: RefCell<BTreeSet<i32>>,
@@ -51,6 +53,7 @@ impl Cluster {
             operator: Operator::new(settings, process.clone(), world.clients_host()),
             process,
             links: Links::new(now() + Duration::from_millis(settings.faults_ms)),
+            slowness: RefCell::new(Slowness::new(context.random("slowness").u64(..))),
             guarantee: RefCell::new(Guarantee::new(settings)),
             claimed: RefCell::default(),
             disk_errors: RefCell::default(),

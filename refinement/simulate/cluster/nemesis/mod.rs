@@ -21,6 +21,7 @@ mod operator;
 pub mod plan;
 pub mod replica;
 mod scripts;
+mod slowness;
 mod special;
 
 use std::cell::RefCell;
@@ -44,7 +45,7 @@ use moment::{Change, Event};
 pub use plan::KINDS;
 pub(crate) use plan::{Planned, plan};
 pub(crate) use scripts::MISHAP_VARIANTS;
-pub(crate) use special::{add_damage, add_special, mishaps};
+pub(crate) use special::{add_damage, add_special, lasting, mishaps};
 
 /// The name of the process that runs the scripts and sends their requests.
 const NAME: &str = "nemesis";
@@ -120,7 +121,11 @@ impl Running {
             self.notify(&Event::Message(message));
         }
         // A script may just have decided on this message.
-        self.cluster.links.verdict(message)
+        let verdict = self.cluster.links.verdict(message);
+        match links::between_nodes(message) {
+            Some(_) => verdict.max(self.cluster.slowness.borrow_mut().verdict()),
+            None => verdict,
+        }
     }
 
     fn on_access(&self, access: Access, path: &Path) -> io::Result<()> {
@@ -130,6 +135,9 @@ impl Running {
         };
         if access != Access::Read {
             self.notify(&Event::Change(Change { node, access, path }));
+        }
+        if access == Access::Flush {
+            self.cluster.slowness.borrow_mut().flush(node);
         }
         self.cluster.disk_error(access, path).map_or(Ok(()), Err)
     }

@@ -192,6 +192,11 @@ kinds! {
     /// For one broker or for all, the store of tiered segments is slow, fails, hangs, completes
     /// failed writes later, or flips bits of downloaded batches.
     FailingStore "failing_store": 0, None, 500..3500, 0;
+    /// Two or three nodes restart with each other's addresses. For some seconds, their host names
+    /// still lead the nodes to the former ones.
+    SwappedAddresses "swapped_addresses": 0, None, 1500..7000, 0;
+    /// The fault of a scenario of `--lasting`, with its slow disks and links.
+    Lasting "lasting": 0, None, 0..1, 0;
     /// A disk has little or no free space for a long time, with the metadata log or without it. The
     /// operator of a single node may then remove segments.
     LastingFullDisk "lasting_full_disk": 0, None, 7000..8000, 0;

@@ -20,6 +20,8 @@ const SEEDS_PER_MOVE: u8 = 2;
 const SEEDS_PER_OVERTAKEN_CHANGE: u8 = 6;
 /// One seed of this many has a replaced disk, if the guarantees cover that.
 const SEEDS_PER_REPLACEMENT: u8 = 2;
+/// One seed of this many has swapped addresses.
+const SEEDS_PER_SWAP: u8 = 10;
 /// A seed with tiered storage has each of these faults of its store with a probability of 1/2.
 const MAX_STORE_FAULTS: u8 = 4;
 const SEEDS_PER_STORE_FAULT: u8 = 2;
@@ -78,6 +80,8 @@ pub(crate) fn add_special(faults: &mut Vec<Planned>, settings: &Settings, seed: 
         let fault = |_| sometimes(Kind::FailingStore, SEEDS_PER_STORE_FAULT, settings, random);
         faults.extend((0..MAX_STORE_FAULTS).filter_map(fault));
     }
+    let random = &mut random(seed, "swapped addresses");
+    faults.extend(sometimes(Kind::SwappedAddresses, SEEDS_PER_SWAP, settings, random));
     faults.sort_by_key(|fault| fault.at_ms);
 }
 
@@ -119,6 +123,11 @@ pub(crate) fn mishaps(settings: &Settings, random: &mut Rng) -> Vec<Planned> {
         }
     }
     faults
+}
+
+/// Returns the only fault of a seed with a scenario.
+pub(crate) fn lasting(random: &mut Rng) -> Planned {
+    planned(Kind::Lasting, 0, random)
 }
 
 /// Lets the faults begin with long sequences, which need an otherwise healthy cluster.

@@ -11,6 +11,7 @@ mod fetches;
 pub mod groups;
 mod health;
 mod idle;
+pub(super) mod lasting;
 pub mod metadata;
 mod mishaps;
 pub mod records;
@@ -33,11 +34,12 @@ use super::context::Context;
 pub(super) use admin::{CHECKED_LOGS, INCOMPLETE_LOGS};
 pub(super) use cleanup::{Removal, TOPIC as CLEANUP_TOPIC, WRITER as CLEANUP_WRITER};
 pub(super) use damage::REPAIRS;
+pub(super) use lasting::Commits;
 pub(super) use metadata::observe_replication;
 pub(super) use mishaps::{LOST as LOST_BY_MISHAPS, Loss, Mishaps};
 
 /// The name and the sentence of each rule of the histories, by subject.
-pub const RULES: [(&str, &[(&str, &str)]); 13] = [
+pub const RULES: [(&str, &[(&str, &str)]); 14] = [
     ("Elections of the quorum", elections::RULES),
     ("Metadata", metadata::RULES),
     ("Records", records::RULES),
@@ -46,6 +48,7 @@ pub const RULES: [(&str, &[(&str, &str)]); 13] = [
     ("Compaction and deletion", cleanup::RULES),
     ("Damage", damage::RULES),
     ("Mishaps", mishaps::RULES),
+    ("Faults that last", lasting::RULES),
     ("Tiered storage", tiering::RULES),
     ("Transactions", transactions::RULES),
     ("Groups", groups::RULES),
@@ -146,6 +149,9 @@ pub(crate) fn start(context: &Context) -> Vec<Process> {
     }
     if context.settings().has_mishaps {
         processes.push(context.spawn(mishaps::NAME, mishaps::run(context.clone())).process);
+    }
+    if context.settings().scenario.is_some() {
+        processes.push(context.spawn(lasting::NAME, lasting::run(context.clone())).process);
     }
     processes
 }

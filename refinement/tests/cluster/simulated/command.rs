@@ -95,6 +95,14 @@ fn a_few_seeds_are_clean() {
 }
 
 #[test]
+fn brokers_commit_again_while_the_leader_is_silent() {
+    let directory = tempfile::tempdir().unwrap();
+    let flags = "--cluster --lasting leader-silent --seeds 1";
+    let Simulated { json, text } = simulate(directory.path(), flags, &[0]);
+    assert!(json["scenarios"]["leader-silent"]["worst"].as_f64() > Some(1.5), "{text}");
+}
+
+#[test]
 #[ignore = "long: bash .ci/run --all optimized"]
 fn a_few_seeds_with_damage_are_clean() {
     let directory = tempfile::tempdir().unwrap();
@@ -215,6 +223,8 @@ fn wrong_usage_is_explained() {
         ("--cluster --workloads nothing", "possible values: records"),
         ("--cluster --first-seed 18446744073709551615 --seeds 2", "exceed the last seed"),
         ("--shrink", "--shrink needs --cluster"),
+        ("--lasting --no-replay", "--lasting needs --cluster"),
+        ("--cluster --lasting --damage", "cannot be used with"),
         ("--damage", "--damage needs --cluster"),
         ("--tiering", "--tiering needs --cluster"),
         ("--mishaps", "--mishaps needs --cluster"),

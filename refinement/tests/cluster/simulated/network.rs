@@ -7,6 +7,10 @@ use std::time::Duration;
 use kraftig_host::net::{self, ListenOptions, TcpListener, TcpStream};
 use kraftig_host::simulated::Process;
 use kraftig_host::simulated::network::{self, Verdict};
+use kraftig_server::net::client::{ClientError, ClientOptions, Connection, SharedSecurity};
+use kraftig_wire::messages::api_versions_request::ApiVersionsRequest;
+use kraftig_wire::messages::api_versions_response::ApiVersionsResponse;
+use kraftig_wire::{Request as _, encode_response_frame};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
 
@@ -15,7 +19,7 @@ const PORT: u16 = 9092;
 const LONG: Duration = Duration::from_secs(1);
 
 /// Runs a test on the host `server`, which the process `client` shares.
-fn simulate(test: impl Future<Output = ()> + 'static) {
+pub(super) fn simulate(test: impl Future<Output = ()> + 'static) {
     let mut builder = turmoil::Builder::new();
     network::configure(&mut builder);
     let mut sim = builder.simulation_duration(Duration::from_mins(1)).build();
@@ -149,5 +153,47 @@ fn probes_distinguish_a_closed_socket_from_one_that_has_finished_sending() {
         drop(client);
         sleep(LONG).await;
         net::disconnected(&server, LONG).await;
+    });
+}
+
+#[test]
+fn an_outdated_name_misleads_only_one_process() {
+    simulate(async {
+        let resolve = |asker| Process::new(asker, 1).enter(|| net::resolve("former", PORT).ok());
+        let server = Process::new("client", 1).enter(|| net::resolve("server", PORT).ok());
+        network::misdirect("client", "former", "server");
+        assert_eq!((resolve("client"), resolve("other")), (server, None));
+        network::misdirect("client", "former", "former");
+        assert_eq!(resolve("client"), None);
+    });
+}
+
+#[test]
+fn each_stage_of_a_new_connection_has_the_whole_timeout() {
+    simulate(async {
+        let (_server, listener) = listen();
+        let options = ClientOptions {
+            client_id: "client".to_owned(),
+            connect_timeout: 4 * LONG,
+            max_response_bytes: 1000,
+            resets: false,
+            security: SharedSecurity::default(),
+        };
+        let client = Process::new("client", 2);
+        let open = || client.run(Connection::open("server", PORT, &options));
+        // The handshake of TCP and the response each take three quarters of the timeout.
+        network::set_delay("server", "client", 3 * LONG);
+        let respond = async {
+            let mut stream = listener.accept().await.unwrap().0;
+            stream.read_u32().await.unwrap();
+            let response = ApiVersionsResponse::default();
+            let frame = encode_response_frame(0, ApiVersionsRequest::KEY, 3, &response).unwrap();
+            stream.write_all(&frame).await.unwrap();
+            stream
+        };
+        let (opened, _stream) = tokio::join!(open(), respond);
+        opened.unwrap().unwrap();
+        let silent = open().await.unwrap();
+        assert!(matches!(silent, Err(ClientError::ConnectTimeout(_))), "{silent:?}");
     });
 }

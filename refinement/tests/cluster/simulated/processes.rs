@@ -11,11 +11,13 @@ use kraftig_host::clock::{self, Instant};
 use kraftig_host::hash::HashSet;
 use kraftig_host::process::{self, Local};
 use kraftig_host::random;
-use kraftig_host::simulated::Process;
+use kraftig_host::simulated::{Process, block};
 use kraftig_host::task::{spawn, spawn_blocking};
 use kraftig_host::thread::{self, Latch, channel};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
+
+use super::network::simulate;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -90,6 +92,30 @@ async fn blocking_work_is_delayed_and_cannot_be_aborted() {
     assert!(start.elapsed() > Duration::ZERO);
     let panicked = process.enter(|| spawn_blocking(|| panic!("on purpose"))).await;
     assert!(panicked.unwrap_err().is_panic());
+}
+
+#[test]
+fn a_blocking_call_delays_its_task_and_those_that_it_wakes_afterwards() {
+    simulate(async {
+        let (process, start) = (Process::new("a", 1), Instant::now());
+        let seconds = move || clock::elapsed(start).as_secs_f64().round() as u64;
+        let waiter = || {
+            let (wake, woken) = oneshot::channel::<()>();
+            (wake, process.enter(|| spawn(async move { woken.await.map(|()| seconds()) })))
+        };
+        let ((wake_before, before), (wake_after, after)) = (waiter(), waiter());
+        let own = process.run(async {
+            sleep(SECOND).await;
+            wake_before.send(()).unwrap();
+            block(5 * SECOND);
+            wake_after.send(()).unwrap();
+            let at_return = seconds();
+            tokio::task::yield_now().await;
+            (at_return, seconds())
+        });
+        assert_eq!(own.await, Some((6, 6)));
+        assert_eq!((before.await.unwrap(), after.await.unwrap()), (Ok(1), Ok(6)));
+    });
 }
 
 /// Runs a thread that uses each kind of wait.

@@ -5,6 +5,7 @@ mod cleanup;
 mod damage;
 mod directories;
 mod disks;
+mod lasting;
 mod mishaps;
 mod network;
 mod processes;
@@ -63,6 +64,8 @@ pub(super) async fn run(fault: Rc<Fault>) {
         Kind::DamagedPair => damage::damaged_pair(fault).await,
         Kind::DamagedLeader => damage::damaged_leader(fault).await,
         Kind::FailingStore => store::failing_store(fault).await,
+        Kind::SwappedAddresses => network::swapped_addresses(fault).await,
+        Kind::Lasting => lasting::lasting(fault).await,
         Kind::LastingFullDisk => mishaps::lasting_full_disk(fault).await,
         Kind::RemovedSegments => mishaps::removed_segments(fault).await,
         Kind::RestoredCopy => mishaps::restored_copy(fault).await,

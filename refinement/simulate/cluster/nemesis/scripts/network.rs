@@ -2,7 +2,7 @@
 
 use kraftig_host::simulated::network;
 
-use super::without;
+use super::{Repair, without};
 use crate::cluster::nemesis::cluster::sleep;
 use crate::cluster::nemesis::fault::{Fault, nodes, seconds};
 use crate::cluster::nemesis::links::{Delay, Link, both_ways, names, one_way};
@@ -52,6 +52,32 @@ pub(super) async fn late_message(fault: &Fault) -> Option<()> {
     fault.moment_of(fault.cluster.ids(), fault.planned.moment?).await?;
     fault.cluster.links.decide_current(Verdict::Hold(fault.length()));
     fault.note(format!("a message is delayed by {}", seconds(fault.length())));
+    Some(())
+}
+
+pub(super) async fn swapped_addresses(fault: &Fault) -> Option<()> {
+    let mut machines = fault.claim_all(fault.cluster.ids());
+    machines.truncate(fault.number(2..4) as usize);
+    let ids: Vec<i32> = machines.iter().map(|machine| machine.id).collect();
+    if ids.len() < 2 {
+        return None;
+    }
+    // A node that takes the address of the previous one is found under the name of that one.
+    let shift_names = |by: usize| {
+        for asker in names(&fault.cluster.ids()) {
+            for (id, other) in ids.iter().zip(ids.iter().cycle().skip(by)) {
+                network::misdirect(&asker, &name(*id), &name(*other));
+            }
+        }
+    };
+    for machine in machines {
+        let _ = machine.crash();
+    }
+    shift_names(1);
+    let _repair = Repair(|| shift_names(0));
+    let (moved, length) = (nodes(&ids), seconds(fault.length()));
+    fault.note(format!("for {length}, the name of each of {moved} leads to the next one"));
+    sleep(fault.length()).await;
     Some(())
 }
 

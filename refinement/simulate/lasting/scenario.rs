@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use kraftig_spec::quorum::Timeouts;
+use serde::{Deserialize, Serialize};
 
 use crate::quorum::random::Random;
 
@@ -16,9 +17,12 @@ const SLOW_TRIPS: &[u64] = &[50, 100, 150, 200, 250, 300];
 const ALL_FLUSHES: &[u64] = &[1, 5, 20, 50, 100, 200, 300, 500];
 /// The percentage of lost packets in [`Scenario::LostPackets`].
 const PACKET_LOSS: u64 = 10;
+/// The time after which TCP on Linux first repeats a lost packet. It doubles with each attempt.
+const RETRANSMISSION: Duration = Duration::from_millis(200);
 
 /// A fault that lasts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
+#[serde(rename_all = "kebab-case")]
 pub enum Scenario {
     /// The leader is killed or stopped.
     LeaderEnds,
@@ -48,7 +52,7 @@ pub enum Scenario {
 
 impl Scenario {
     /// Whether a majority can still follow the leader, so that no election may happen.
-    pub(super) fn keeps_leader(self) -> bool {
+    pub(crate) fn keeps_leader(self) -> bool {
         matches!(self, Self::Chained | Self::WeakMinority)
     }
 
@@ -57,14 +61,20 @@ impl Scenario {
     /// A follower notices a silent leader after one fetch timeout, and a leader notices silent
     /// followers within two. Three rounds allow two split votes. With long delays, campaigns
     /// overlap more often, and two further rounds allow for that.
-    pub(super) fn bound(self) -> (u32, u32) {
-        match self {
+    ///
+    /// In a whole cluster the change goes through a broker, which has to find the new leader. It
+    /// may ask the silent one first, which costs one more timeout. Then it stores the epoch,
+    /// connects and forwards the change, which is one more round.
+    pub(crate) fn bound(self, has_brokers: bool) -> (u32, u32) {
+        let (fetch_timeouts, rounds) = match self {
             Self::Chained | Self::WeakMinority => (0, 1),
             Self::LeaderEnds | Self::OutdatedCentre => (0, 3),
             Self::LeaderSilent | Self::StalledDisk => (1, 3),
             Self::OneWay | Self::OneFollower | Self::Star => (2, 3),
             Self::SlowDisks | Self::SlowNetwork | Self::LostPackets => (1, 5),
-        }
+        };
+        let more = u32::from(has_brokers && !self.keeps_leader());
+        (fetch_timeouts + more, rounds + more)
     }
 }
 
@@ -76,9 +86,9 @@ impl fmt::Display for Scenario {
 
 /// A scenario with the quorum and the delays of one seed.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::quorum) struct Condition {
-    pub(super) scenario: Scenario,
-    pub(in crate::quorum) voters: usize,
+pub(crate) struct Condition {
+    pub(crate) scenario: Scenario,
+    pub(crate) voters: usize,
     flush_ms: u64,
     trip_ms: u64,
     /// Whether each delay is random, from half of its value on. Equal delays keep rivals in step.
@@ -86,7 +96,7 @@ pub(in crate::quorum) struct Condition {
 }
 
 impl Condition {
-    pub(in crate::quorum) fn new(scenario: Scenario, seed: u64) -> Self {
+    pub(crate) fn new(scenario: Scenario, seed: u64) -> Self {
         let mut random = Random::new(!seed);
         let sweep = |delays: &[u64]| delays[(seed % delays.len() as u64) as usize];
         let short = random.pick(SHORT_DELAYS);
@@ -104,30 +114,30 @@ impl Condition {
     }
 
     /// Returns the longest time without a commit that 99 of 100 seeds may have.
-    pub(super) fn bound(self) -> Duration {
+    pub(crate) fn bound(self, has_brokers: bool) -> Duration {
         let Timeouts { election_ms, fetch_ms, .. } = Timeouts::default();
         // The longest election timer, and then about ten flushes and trips up to a commit.
         let round_ms = 2 * election_ms + 10 * self.flush_ms.max(self.trip_ms);
-        let (fetch_timeouts, rounds) = self.scenario.bound();
+        let (fetch_timeouts, rounds) = self.scenario.bound(has_brokers);
         Duration::from_millis(fetch_ms) * fetch_timeouts + Duration::from_millis(round_ms) * rounds
     }
 
     /// Returns the range of the duration of a flush, in microseconds.
-    pub(super) fn flush_us(self) -> RangeInclusive<u64> {
+    pub(crate) fn flush_us(self) -> RangeInclusive<u64> {
         self.range(self.flush_ms * 1000)
     }
 
     /// Returns the range of the delay of a message, in microseconds.
-    pub(super) fn message_us(self) -> RangeInclusive<u64> {
+    pub(crate) fn message_us(self) -> RangeInclusive<u64> {
         self.range(self.trip_ms * 1000 / 2)
     }
 
-    pub(super) fn trip(self) -> Duration {
+    pub(crate) fn trip(self) -> Duration {
         Duration::from_millis(self.trip_ms)
     }
 
     /// Returns the percentage of lost packets.
-    pub(super) fn packet_loss(self) -> u64 {
+    pub(crate) fn packet_loss(self) -> u64 {
         if self.scenario == Scenario::LostPackets { PACKET_LOSS } else { 0 }
     }
 
@@ -145,4 +155,13 @@ impl fmt::Display for Condition {
             "{scenario}: {voters} voters, flushes of {up_to}{flush_ms} ms, round trips of {up_to}{trip_ms} ms"
         )
     }
+}
+
+/// Returns the time until a packet is not lost, if each attempt is with this percentage.
+pub(crate) fn retransmissions(packet_loss: u64, random: &mut Random) -> Duration {
+    let mut delay = Duration::ZERO;
+    while packet_loss > 0 && random.percent(packet_loss) {
+        delay = delay * 2 + RETRANSMISSION;
+    }
+    delay
 }

@@ -8,41 +8,48 @@ use clap::ValueEnum as _;
 use serde_json::json;
 
 use super::{Pause, Scenario, WORST_CASE, are_in_time, late};
-use crate::Cli;
+use crate::cluster::batch;
 use crate::output::{self, Progress, Verdict};
-use crate::quorum::command::keep_traces;
-use crate::quorum::{Options, Run, fault, seeds};
+use crate::{Cli, quorum};
 
 const HEADING: &str = "\
 | scenario | bound | median | 99th percentile | worst | seeds above the bound |
 |---|---|---:|---:|---:|---:|
 ";
 
+/// A seed that has failed.
+pub(crate) struct Failed {
+    pub(crate) seed: u64,
+    /// The failure, with the command that repeats it.
+    pub(crate) report: String,
+}
+
 /// Runs the seeds of each of these scenarios, or of all if there are none, until one fails.
 pub(crate) fn simulate(cli: &Cli, scenarios: &[Scenario]) -> Result<ExitCode, String> {
     let scenarios = if scenarios.is_empty() { Scenario::value_variants() } else { scenarios };
-    let (started, fault) = (Instant::now(), cli.fault.as_deref().and_then(fault));
+    let started = Instant::now();
     let progress = Progress::new(cli.seeds.saturating_mul(scenarios.len() as u64), "seeds");
     let (mut table, mut results) = (HEADING.to_owned(), serde_json::Map::new());
     let (mut why, mut failed_seed) = (None, None);
     for (&scenario, finished) in scenarios.iter().zip(0..) {
-        let options = Options { nodes: 0, fault, has_accidents: false, scenario: Some(scenario) };
         let show = |done| progress.show(finished * cli.seeds + done);
-        let outcome = seeds(cli.first_seed, cli.seeds, options, cli.threads as usize, show);
-        keep_traces(cli, &outcome)?;
-        if let Some((seed, run)) = &outcome.failed {
-            (why, failed_seed) = (Some(describe_failure(cli, scenario, *seed, run)), Some(*seed));
-            break;
-        }
-        let [median, p99, worst] = [50, 99, 100].map(|it| percentile(&outcome.pauses, it));
-        let (bound, late) = (formula(scenario), late(&outcome.pauses));
+        let run = if cli.cluster { batch::pauses } else { quorum::pauses };
+        let pauses = match run(cli, scenario, &show)? {
+            Ok(pauses) => pauses,
+            Err(Failed { seed, report }) => {
+                (why, failed_seed) = (Some(report), Some(seed));
+                break;
+            }
+        };
+        let [median, p99, worst] = [50, 99, 100].map(|it| percentile(&pauses, it));
+        let (bound, late) = (formula(scenario.bound(cli.cluster)), late(&pauses));
         let _ = writeln!(
             table,
             "| `{scenario}` | {bound} | {median:.2} s | {p99:.2} s | {worst:.2} s | {late} |"
         );
         let result = json!({ "median": median, "p99": p99, "worst": worst, "late": late });
         results.insert(scenario.to_string(), result);
-        if !are_in_time(&outcome.pauses) {
+        if !are_in_time(&pauses) {
             why.get_or_insert(format!(
                 "{scenario}: {late} of {} seeds exceed the bound",
                 cli.seeds
@@ -58,7 +65,8 @@ pub(crate) fn simulate(cli: &Cli, scenarios: &[Scenario]) -> Result<ExitCode, St
         }
     };
     let (first, last) = (cli.first_seed, cli.first_seed.saturating_add(cli.seeds - 1));
-    let mut text = format!("simulation    quorums with lasting faults, seeds {first} to {last}\n");
+    let kind = if cli.cluster { "clusters" } else { "quorums" };
+    let mut text = format!("simulation    {kind} with lasting faults, seeds {first} to {last}\n");
     if let Some(fault) = &cli.fault {
         let _ = writeln!(text, "fault         {fault}, on purpose");
     }
@@ -83,16 +91,6 @@ pub(crate) fn simulate(cli: &Cli, scenarios: &[Scenario]) -> Result<ExitCode, St
     output::print(&text, verdict)
 }
 
-fn describe_failure(cli: &Cli, scenario: Scenario, seed: u64, run: &Run) -> String {
-    let failure = run.failure.as_ref().map(ToString::to_string).unwrap_or_default();
-    let fault = cli.fault.as_ref().map_or(String::new(), |fault| format!(" --fault {fault}"));
-    format!(
-        "seed {seed}: {failure}\n{}\n\nThe same run again, with its traces:\n  \
-         kraftig-simulate --lasting {scenario} --seeds 1 --first-seed {seed}{fault} --traces DIR",
-        run.timeline.join("\n")
-    )
-}
-
 /// Returns the shortest length in seconds that this percentage of the pauses does not exceed.
 fn percentile(pauses: &[Pause], percent: usize) -> f64 {
     let mut lengths: Vec<Duration> = pauses.iter().map(|pause| pause.length).collect();
@@ -101,9 +99,8 @@ fn percentile(pauses: &[Pause], percent: usize) -> f64 {
     lengths.get(rank.saturating_sub(1)).map_or(0.0, Duration::as_secs_f64)
 }
 
-/// Formats the bound of a scenario, such as `2F + 3R`.
-fn formula(scenario: Scenario) -> String {
-    let (fetch_timeouts, rounds) = scenario.bound();
+/// Formats a bound, such as `2F + 3R`.
+fn formula((fetch_timeouts, rounds): (u32, u32)) -> String {
     let term = |(count, name): (u32, &str)| match count {
         0 => None,
         1 => Some(name.to_owned()),
