@@ -1,6 +1,7 @@
 //! Reads a segment to find its holes, and rebuilds what follows from its intact batches.
 
 use std::ops::{Range, RangeInclusive};
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::path::{Path, PathBuf};
 
 use kraftig_spec::partition::Epochs;
@@ -85,6 +86,10 @@ pub(crate) struct Survey {
     /// The leader epochs of the intact batches, each with the offsets at which it may begin.
     epochs: Vec<(i32, RangeInclusive<i64>)>,
 }
+
+// Public types contain a survey, and are unwind safe. Nothing changes its error in place.
+impl RefUnwindSafe for Survey {}
+impl UnwindSafe for Survey {}
 
 impl Inspection {
     /// Returns the inspection of a complete segment about which nothing else is known.
