@@ -10,6 +10,8 @@ use crate::types::{Epoch, Offset};
 
 /// Maximum number of leader epochs in a [`LogReport`].
 pub const MAX_REPORTED_EPOCHS: usize = 16;
+/// In a [`LogReport`], it stands for the epochs of records that are lost.
+const LOST_EPOCH: Epoch = Epoch(-1);
 
 /// The end of a replica's log while its partition has no leader.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -20,14 +22,29 @@ pub struct LogReport {
     /// The log end offset.
     pub end: Offset,
     /// The last leader epochs of the log, beginning with that of its last record. Empty if the log
-    /// has no records.
+    /// has no records, unless it [has lost them](Self::of_short_log).
     pub epochs: Vec<EpochEnd>,
 }
 
 impl LogReport {
     /// Returns the leader epoch of the last record.
     pub fn last_epoch(&self) -> Option<Epoch> {
-        self.epochs.first().map(|last| last.epoch)
+        self.epochs.first().map(|last| last.epoch).filter(|epoch| *epoch != LOST_EPOCH)
+    }
+
+    /// Returns this report for a log that ends before committed records that it had. If no record
+    /// is left, it gets the epoch -1: otherwise it would equal a log that retention has emptied.
+    #[must_use]
+    pub fn of_short_log(mut self) -> Self {
+        if self.epochs.is_empty() {
+            self.epochs.push(EpochEnd { epoch: LOST_EPOCH, end: self.end });
+        }
+        self
+    }
+
+    /// Whether the log has no records, and is known to lack committed ones.
+    pub fn has_lost_all_records(&self) -> bool {
+        self.epochs.first().is_some_and(|last| last.epoch == LOST_EPOCH)
     }
 
     /// Whether the reports show that this log has all records of the other one. Logs that share a

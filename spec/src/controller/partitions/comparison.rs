@@ -463,15 +463,19 @@ impl<'a> Logs<'a> {
         let differs =
             |log: &LogReport| (log.last_epoch(), log.end) != (best.last_epoch(), best.end);
         // A log without records has no epoch to compare. If it is the only former candidate and
-        // has lost its last segment, a longer log has what it lacks, unless that has diverged. A
-        // record of the last leader's epoch shows that it has not.
-        let is_emptied = former.len() == 1 && best.epochs.is_empty() && best.end > Offset::ZERO;
+        // has lost its last segment, a longer log has what it lacks. But if only retention has
+        // emptied it, a longer log has diverged. So the loss must be known, or follow from a record
+        // of the last leader's epoch.
+        let is_emptied =
+            former.len() == 1 && best.last_epoch().is_none() && best.end > Offset::ZERO;
         let has_followed = |log: &LogReport| {
             log.last_epoch().is_some_and(|last| last.0 == log.leader_epoch.0.saturating_sub(1))
         };
         let has_more = |log: &LogReport| {
             log.extends(best) && differs(log)
-                || is_emptied && log.end > best.end && has_followed(log)
+                || is_emptied
+                    && log.end > best.end
+                    && (best.has_lost_all_records() || has_followed(log))
         };
         let complete: Vec<_> = all.filter(|(id, log)| *id == best_id || has_more(log)).collect();
         most_complete(&complete).map(|(id, _)| id)
@@ -488,7 +492,7 @@ fn is_registered_process(image: &Image, id: NodeId, broker_epoch: i64) -> bool {
 #[mutable]
 fn most_complete<'a>(reports: &[Reported<'a>]) -> Option<Reported<'a>> {
     // Retention leaves a log without records and epochs. All offsets before its end are committed.
-    let emptied = reports.iter().filter(|(_, log)| log.epochs.is_empty());
+    let emptied = reports.iter().filter(|(_, log)| log.last_epoch().is_none());
     let committed = emptied.map(|(_, log)| log.end).max().unwrap_or(Offset::ZERO);
     let long_enough = reports.iter().copied().filter(|(_, log)| log.end >= committed);
     long_enough.rev().max_by_key(|(_, log)| (log.last_epoch(), log.end))

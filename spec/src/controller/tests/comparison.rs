@@ -168,6 +168,22 @@ fn with_a_larger_minimum_isr_the_former_candidates_suffice() {
 }
 
 #[test]
+fn an_only_former_candidate_that_has_lost_all_records_loses_against_any_longer_log() {
+    for (end, winner) in [(4, 1), (5, 3), (6, 3)] {
+        let mut controller = awaiting_followers("1");
+        let epoch = controller.partition("t", 0).leader_epoch - 2;
+        controller.returns(1, &[(epoch, 5)]);
+        controller.returns(2, &[(0, 2)]);
+        controller.start(3);
+        let mut request = controller.reports_of(3, &[]);
+        let log = &mut request.logs[0].2;
+        *log = LogReport { end: Offset(end), ..log.clone() }.of_short_log();
+        controller.decide(&Event::ReportLogs(request)).unwrap();
+        assert_eq!(controller.leader(), Some(winner), "{end}");
+    }
+}
+
+#[test]
 fn an_only_former_candidate_without_records_loses_against_a_longer_log_of_its_epoch() {
     for (epochs_ago, end, winner) in [(1, 4, 1), (1, 5, 3), (1, 6, 3), (2, 4, 3)] {
         let mut controller = awaiting_followers("1");

@@ -96,7 +96,7 @@ pub struct Plan {
     /// The segments, ascending.
     pub segments: Vec<Segment>,
     /// The base offsets of the files that a compaction has merged into a listed segment. They are
-    /// removed.
+    /// set aside.
     pub merged: Vec<i64>,
     /// The base offsets of those that have to be created, as empty files.
     pub absent: Vec<i64>,

@@ -56,7 +56,10 @@ impl Partition {
     pub(crate) fn log_report(&self) -> Option<LogReport> {
         let state = self.lock();
         let is_online = state.log.is_some() && !self.directory.is_offline();
-        state.replica.log_report(&state.view()).filter(|_| is_online)
+        let report = state.replica.log_report(&state.view()).filter(|_| is_online)?;
+        let lost_end = state.built_log().and_then(|log| log.condition().lost_end);
+        let is_short = lost_end.is_some_and(|lost| lost.is_short(report.end));
+        Some(if is_short { report.of_short_log() } else { report })
     }
 
     /// Returns the end of the log if that has to be flushed before there is a report.
