@@ -79,9 +79,8 @@ impl Bounds {
         self.with.has(switch)
     }
 
-    /// Maximum number of changes of the metadata that a process has yet to replay. Each event
-    /// causes only a few, so this only ends the search of a bug that fences and unfences a broker
-    /// forever.
+    /// Maximum number of changes of the metadata that a process has yet to replay, with the known
+    /// bug `silence-is-refusal`. Each event causes only a few.
     pub(super) fn max_unreplayed(self) -> usize {
         let events = [self.brokers, self.stops, self.starts, self.faults].map(usize::from);
         (16 * events.iter().sum::<usize>()).min(u8::MAX.into())

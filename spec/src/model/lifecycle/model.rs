@@ -89,9 +89,12 @@ impl Model for Lifecycle {
             next.end_expiries();
         }
         next.queue_metadata();
-        let mut processes = next.brokers.iter().filter_map(|broker| broker.process.as_ref());
-        if processes.any(|process| process.unreplayed.len() > self.bounds.max_unreplayed()) {
-            return None;
+        // This bug fences and unfences a broker forever. No state of other code is omitted.
+        if mutant::Mutant::SilenceIsRefusal.is_on() {
+            let mut processes = next.brokers.iter().filter_map(|broker| broker.process.as_ref());
+            if processes.any(|process| process.unreplayed.len() > self.bounds.max_unreplayed()) {
+                return None;
+            }
         }
 
         // A property that is violated remains so in all later states.
