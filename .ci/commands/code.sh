@@ -97,7 +97,7 @@ public_items() { # compares the public items of the libraries with those of the 
     done <<<"$releases"
 }
 
-documentation() { RUSTDOCFLAGS=-Dwarnings cargo doc -q --locked --workspace --no-deps --keep-going; }
+documentation() { RUSTDOCFLAGS=-Dwarnings cargo doc -q --locked --workspace --features kraftig-spec/model --no-deps --keep-going; }
 
 dependencies() { # their licences, and the crates that deny.toml bans
     "$(python -m tests.harness.conda cargo-deny 0.19.0)" --locked --workspace check licenses bans

@@ -52,6 +52,14 @@
 //! assert_eq!(response.answer, Answer::Vote(VoteAnswer { granted: false }));
 //! ```
 //!
+//! The folder `examples` has complete programs: three voters in memory, a search with a property of
+//! your own, and the cores as actors of Stateright.
+//!
+//! # Models
+//!
+//! The feature `model` adds the module `model`, with the models of all protocols. In a clone,
+//! `cargo doc -p kraftig-spec --features model --open` shows them.
+//!
 //! # Layout
 //!
 //! A protocol's folder has `step` in `step.rs`, its inputs and outputs in `event.rs`, and its state

@@ -4,6 +4,8 @@
 //!
 //! Each folder except `kit` is a model. Its `model.rs` has the initial state and the steps, and
 //! its `invariants.rs` checks the safety properties. [`connection`] is a short one to begin with.
+//!
+//! Each model implements [`stateright::Model`]. [`Extended`] adds properties of your own to it.
 
 #[macro_use]
 mod kit;
@@ -38,6 +40,7 @@ pub use kit::diagram::{
     Arrow, Diagram, Drawing, Lane, LogEntry, Mark, Transit, is_leader, log_entries,
 };
 pub use kit::explorable::{Explorable, FAULTS, Path, PathStep, StepProperty, Witness, brief};
+pub use kit::extended::Extended;
 pub use kit::liveness::{
     Condition, Kind, Live, Liveness, LivenessModel, LivenessProperty, TemporalProperty,
 };
@@ -45,5 +48,7 @@ pub use kit::named::{KnownBug, Named, SafetyProperty, Situation};
 pub use kit::proof;
 pub use kit::system::{System, Transition};
 pub use kit::walk::{Move, Step, Walk, draw_path, follow};
+/// The version of Stateright whose traits the models implement.
+pub use stateright;
 
 aliases_of!(model);

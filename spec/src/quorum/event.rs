@@ -143,7 +143,7 @@ pub enum Timer {
 }
 
 /// A record batch in the log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Batch<P> {
     /// Offset of the first record.
@@ -176,7 +176,7 @@ pub struct NewBatch<P> {
 }
 
 /// The content of an appended batch.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Payload<P> {
     /// The first record of an epoch. Earlier records are committed only together with it.
@@ -304,7 +304,7 @@ pub struct FetchSnapshot {
 
 /// A response to a [`Request`]. `R` stands for fetched records: the offsets to read for the sender,
 /// the batches for the receiver.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Response<R> {
     /// The epoch of the responding node.
@@ -318,7 +318,7 @@ pub struct Response<R> {
 }
 
 /// The part of a [`Response`] that depends on the request.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Answer<R> {
     /// To [`Request::Vote`].
@@ -334,7 +334,7 @@ pub enum Answer<R> {
 }
 
 /// The result of a vote request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct VoteAnswer {
     /// Whether the vote was granted.
@@ -342,7 +342,7 @@ pub struct VoteAnswer {
 }
 
 /// The result of a fetch.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FetchAnswer<R> {
     /// The leader's high watermark, if known.
@@ -356,7 +356,7 @@ pub struct FetchAnswer<R> {
 }
 
 /// The latest epoch in which the logs can agree.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Diverging {
     /// The epoch.
@@ -366,7 +366,7 @@ pub struct Diverging {
 }
 
 /// A part of a snapshot.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SnapshotAnswer {
     /// The snapshot.
@@ -381,7 +381,7 @@ pub struct SnapshotAnswer {
 }
 
 /// The size of a chunk. The bytes themselves stay with the caller.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Chunk {
     /// The size of the whole snapshot in bytes.

@@ -13,7 +13,7 @@ use super::voters::VoterSet;
 use crate::types::{DirectoryId, Epoch, NodeId, Offset, ReplicaKey, SnapshotId};
 
 /// The configuration of a node. It does not change while the node runs.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Config {
     /// This replica.
@@ -31,7 +31,7 @@ pub struct Config {
 }
 
 /// Delays in milliseconds. After failed elections, the timers that wait for other nodes are longer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Timeouts {
     /// `controller.quorum.election.timeout.ms`. Election timers run for a random time between once
@@ -206,7 +206,7 @@ pub struct Progress {
 }
 
 /// The state of a node. [`super::start`] creates it, and only [`super::step`] changes it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct State {
     pub(crate) config: Arc<Config>,
     pub(crate) election: ElectionState,

@@ -25,7 +25,7 @@ const ELECTION_BACKOFF_MS: u64 = 50;
 const MAX_FETCH_TIMEOUTS: u64 = 5;
 
 /// What has delayed a node since it last learned of a commit. It decides only how long timers last.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Setbacks {
     /// The number of elections in which the node has voted, for itself or for another candidate.
     pub(super) elections: u32,

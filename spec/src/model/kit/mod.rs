@@ -11,6 +11,7 @@
 //! | `named.rs`, `switches.rs` | the names of its properties, witnesses, mutants and variants |
 //! | `liveness.rs` | liveness properties, and fairness |
 //! | `adapter.rs`, `system.rs`, `checked.rs`, `explorable.rs` | the way to the search |
+//! | `extended.rs` | further properties, for other programs |
 //! | `bytes.rs`, `symmetry.rs`, `cache.rs`, `per_thread.rs` | small states, and fast steps |
 //! | `walk.rs`, `diagram.rs`, `text.rs` | paths for reports |
 //! | `set.rs`, `metadata.rs`, `no_classic.rs` | parts of a cluster that several models need |
@@ -30,6 +31,7 @@ pub(super) mod checked;
 mod checker;
 pub(super) mod diagram;
 pub(super) mod explorable;
+pub(super) mod extended;
 pub(super) mod liveness;
 pub(super) mod metadata;
 pub(super) mod no_classic;

@@ -26,7 +26,7 @@ pub struct KraftTla {
 
 impl KraftTla {
     /// `symmetry`: whether states that differ only in the names of servers are equal.
-    /// `check_illegal_state`: whether to check that no server is [`Role::Illegal`].
+    /// `check_illegal_state`: whether to check that no server is `Role::Illegal`.
     pub fn new(
         bounds: Bounds,
         symmetry: bool,
