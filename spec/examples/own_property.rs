@@ -6,7 +6,7 @@
 
 use kraftig_spec::model::Extended;
 use kraftig_spec::model::quorum::{Bounds, QuorumModel, World};
-use kraftig_spec::model::stateright::{Checker as _, Model as _};
+use kraftig_spec::model::stateright::{Checker as _, HasDiscoveries, Model as _};
 
 const MAJORITY_HAS_COMMITS: &str = "a majority has each committed entry";
 const LEADER_IS_BEHIND: &str = "a leader has not yet learned of its commit";
@@ -34,15 +34,16 @@ fn main() {
 
     // A state is packed into a few bytes, and `world` unpacks it. The search takes states that
     // differ only in the names of nodes for the same, so a property must not depend on an id.
-    let model = Extended::new(quorum)
-        .always(MAJORITY_HAS_COMMITS, |_, state| majority_has_commits(&state.world()))
-        .sometimes(LEADER_IS_BEHIND, |_, state| leader_is_behind(&state.world()));
-
+    let model = Extended::new(quorum.clone())
+        .always(MAJORITY_HAS_COMMITS, |_, state| majority_has_commits(&state.world()));
     let search = model.checker().spawn_bfs().join();
     // This panics with the path to a state that violates a property.
     search.assert_properties();
     println!("In all {} states, {MAJORITY_HAS_COMMITS}.", search.unique_state_count());
 
+    let model = Extended::new(quorum)
+        .sometimes(LEADER_IS_BEHIND, |_, state| leader_is_behind(&state.world()));
+    let search = model.checker().finish_when(HasDiscoveries::Any).spawn_bfs().join();
     // After each step, the model may give the nodes other names.
     println!("After these steps, {LEADER_IS_BEHIND}:");
     for transition in search.assert_any_discovery(LEADER_IS_BEHIND).into_actions() {

@@ -106,6 +106,9 @@ pub(crate) enum Command {
     /// must have been sent, and the properties are checked across all nodes. Traces of partitions
     /// can be from any nodes. The report also says whether the run is a path of the models `quorum`
     /// and `lifecycle`.
+    ///
+    /// Runs of other implementations are compared with the proof of the quorum: files of steps, or
+    /// with `--kafka` the logs of Apache Kafka.
     #[cfg(feature = "replay")]
     Replay(replay::ReplayArgs),
 }

@@ -1,7 +1,9 @@
-//! `replay`: compares traces of running nodes with the cores, and then with the models.
+//! `replay`: compares traces of running nodes with the cores, and then with the models. `steps`
+//! does the same for other implementations, with the proof alone.
 
 mod files;
 pub mod models;
+mod steps;
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -17,13 +19,20 @@ use super::{Status, print};
 use crate::html;
 use crate::recording::{self, Refusal};
 use crate::report::{Verdict, singular};
+use crate::runs::proof;
 
 #[derive(clap::Args)]
 pub(crate) struct ReplayArgs {
     /// Traces, the oldest of a node first: files, the directories that the nodes wrote, or a parent
-    /// of these directories.
+    /// of these directories. Or files of steps, which any implementation can write.
     #[arg(required = true, value_name = "PATH")]
     files: Vec<PathBuf>,
+    /// The paths are the logs of Apache Kafka's controllers, or their directories.
+    #[arg(long, conflicts_with_all = ["dir", "losses", "require_paths"])]
+    kafka: bool,
+    /// Export the run of the quorum to this new file, in the format of steps.
+    #[arg(long, value_name = "FILE")]
+    write_steps: Option<PathBuf>,
     /// The metadata log of a single node after its last trace. Its content must match the trace.
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
@@ -130,7 +139,25 @@ impl From<&ReplayError> for Rejection {
 /// Replays traces and reports the result. Unreadable traces are a usage error, rejected ones are a
 /// verdict.
 pub(super) fn run(args: &ReplayArgs) -> Status {
+    if args.kafka {
+        return steps::run(args, proof::kafka::read(&args.files));
+    }
+    if !proof::format::is_among(&args.files) {
+        return of_traces(args);
+    }
+    if args.dir.is_some() || !matches!(args.losses, Losses::None) {
+        return Err("--dir and --losses are for traces of kraftig, and these are steps".to_owned());
+    }
+    steps::run(args, proof::format::read(&args.files))
+}
+
+fn of_traces(args: &ReplayArgs) -> Status {
     let traces = Traces::find(&args.files).map_err(|error| error.to_string())?;
+    if let Some(path) = &args.write_steps {
+        let written =
+            proof::traces::read(&args.files).and_then(|run| proof::format::write(&run, path));
+        written.map_err(|error| format!("--write-steps: {error}"))?;
+    }
     let (replayed, cases) = Cases::of(|| with_cores(&traces, args.dir.as_deref(), args.losses));
     let notes = files::notes(&traces);
     let with_notes = |text: String| notes.iter().fold(text, |text, note| format!("{text}\n{note}"));

@@ -8,6 +8,7 @@ mod lines;
 pub mod merge;
 mod partition;
 mod quorum;
+mod steps;
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -21,6 +22,7 @@ use kraftig_spec::types::{Epoch, Offset};
 
 use crate::counterexample::Counterexample;
 use merge::Recording;
+pub(crate) use steps::StepDiagram;
 
 /// The number of lines that are shown up to a refused one.
 const LAST_LINES: usize = 16;

@@ -85,7 +85,7 @@ fn phrase(name: &str, error: Option<&NotFollowed>) -> String {
     }
 }
 
-fn lines(Followed { model, bounds, steps, kinds, notes, .. }: &Followed) -> String {
+pub(super) fn lines(Followed { model, bounds, steps, kinds, notes, .. }: &Followed) -> String {
     let steps = grouped(*steps as u64);
     let bounds = if bounds.is_empty() { String::new() } else { format!(" ({})", bounds.join(" ")) };
     let taken = kinds.iter().filter(|(_, count)| **count > 0);
@@ -99,7 +99,7 @@ fn lines(Followed { model, bounds, steps, kinds, notes, .. }: &Followed) -> Stri
 }
 
 /// Returns the node, file and line at which a run leaves a model, if it does.
-fn place(error: &NotFollowed) -> Value {
+pub(super) fn place(error: &NotFollowed) -> Value {
     let Some(Place { node, file, line }) = error.place() else { return json!({}) };
     let mut json = json!({ "node": node.0, "file": file.display().to_string(), "line": line });
     if let NotFollowed::Unproved { broken, .. } = error {
