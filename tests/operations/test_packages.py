@@ -6,6 +6,7 @@ kcat, dpkg-deb, musl-gcc, busybox-static, ca-certificates, netcat-openbsd, and r
 
 import json
 import os
+import re
 import subprocess
 import zipfile
 
@@ -240,3 +241,21 @@ def test_cargo_install(tmp_path):
 def test_cargo_install_of_the_checker(tmp_path):
     run("cargo", "install", "-q", "--locked", "--git", f"file://{ROOT}", "--root", tmp_path / "installed", "kraftig-checker", limit=BUILD_S)
     has(run(tmp_path / "installed" / "bin" / "kraftig-check", "check", "broker").stdout, "clean")
+
+
+def test_the_examples_of_the_spec_build_in_another_crate(tmp_path):
+    """With the manual's command, and the newest versions of the dependencies."""
+    page = (ROOT / "docs" / "checking" / "other-implementations.md").read_text()
+    [add] = re.findall(r"^    cargo (add .*)", page, re.M)
+    manifest = ("--manifest-path", tmp_path / "mine" / "Cargo.toml")
+    run("cargo", "new", "-q", "--vcs", "none", tmp_path / "mine")
+    run("cargo", *add.replace("/path/to/kraftig", str(ROOT)).split(), *manifest, limit=BUILD_S)
+    expected = {"three_voters": 'node 2 has ["a control record", "hello"]', "own_property": "a majority has each committed entry", "actors": "at most one leader"}
+    examples = {file.stem: file for file in (ROOT / "spec" / "examples").iterdir()}
+    assert examples.keys() == expected.keys()
+    env = {"CARGO_TARGET_DIR": str(tmp_path / "target")}
+    for name, file in examples.items():
+        (tmp_path / "mine" / "src" / "main.rs").write_text(file.read_text())
+        has(run("cargo", "run", "-q", *manifest, env=env, limit=BUILD_S).stdout, expected[name])
+    run("cargo", "doc", "-q", "--no-deps", "-p", "kraftig-spec", *manifest, env=env, limit=BUILD_S)
+    assert (tmp_path / "target" / "doc" / "kraftig_spec" / "model" / "quorum" / "struct.QuorumModel.html").is_file()

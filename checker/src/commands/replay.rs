@@ -139,8 +139,16 @@ impl From<&ReplayError> for Rejection {
 /// Replays traces and reports the result. Unreadable traces are a usage error, rejected ones are a
 /// verdict.
 pub(super) fn run(args: &ReplayArgs) -> Status {
+    let is_input =
+        |page: PathBuf| args.files.iter().any(|it| it.canonicalize().is_ok_and(|it| it == page));
+    if args.html.as_ref().is_some_and(|page| page.canonicalize().is_ok_and(is_input)) {
+        return Err("--html would overwrite a file that is to be read: name another".to_owned());
+    }
     if args.kafka {
         return steps::run(args, proof::kafka::read(&args.files));
+    }
+    if let Some(log) = args.files.iter().find(|path| proof::kafka::is_log_of_quorum(path)) {
+        return Err(format!("{} is a log of Apache Kafka: add --kafka", log.display()));
     }
     if !proof::format::is_among(&args.files) {
         return of_traces(args);
@@ -152,7 +160,10 @@ pub(super) fn run(args: &ReplayArgs) -> Status {
 }
 
 fn of_traces(args: &ReplayArgs) -> Status {
-    let traces = Traces::find(&args.files).map_err(|error| error.to_string())?;
+    let traces = Traces::find(&args.files).map_err(|error| match error {
+        ReplayError::NoTraces(_) => format!("{error}\nFor logs of Apache Kafka, add --kafka."),
+        error => error.to_string(),
+    })?;
     if let Some(path) = &args.write_steps {
         let written =
             proof::traces::read(&args.files).and_then(|run| proof::format::write(&run, path));
@@ -238,7 +249,7 @@ fn page(
             (recording::before(traces, refusal, &lines)?.into_iter().collect(), lines)
         }
     };
-    Ok(html::replay::of_replay(&verdict, &runs, &lines))
+    Ok(html::replay::of_replay(&verdict, &[], &runs, &lines))
 }
 
 /// Combines the results. If any trace is rejected, returns the first reason.

@@ -37,7 +37,9 @@ pub(super) fn run(args: &ReplayArgs, read: Result<Run, NotFollowed>) -> Status {
 
     if let Some(path) = &args.html {
         let drawn = diagram.draw(end.is_err().then_some(&verdict.sentence));
-        let page = html::replay::of_replay(&verdict, drawn.as_slice(), &[]);
+        let mut notes = followed.iter().flat_map(|it| it.notes.clone()).collect::<Vec<_>>();
+        notes.extend(assumptions.iter().map(|assumption| format!("assumed: {assumption}")));
+        let page = html::replay::of_replay(&verdict, &notes, drawn.as_slice(), &[]);
         html::Page::create(path)?.write(&page)?;
     }
     let mut text = followed.as_ref().map(models::lines).unwrap_or_default();

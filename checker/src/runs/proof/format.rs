@@ -40,19 +40,24 @@ enum Entry {
     Step(NodeStep),
 }
 
-/// Whether one of these files, or one in these directories, begins like a file of steps.
+/// Whether one of these files, or one in these directories, begins like a file of steps. So does
+/// one that is no plain text, such as a pipe: [`read`] says what is wrong with it.
 pub fn is_among(paths: &[PathBuf]) -> bool {
-    let begins_like_steps = |file: &TextFile| {
-        let mut texts = file.lines().map_while(|line| line.ok()?.text);
-        let first = texts.find(|text| !text.is_empty()).unwrap_or_default();
-        let fields: Map<String, Value> = serde_json::from_str(&first).unwrap_or_default();
-        first.contains(FORMAT) || ["node", "step"].iter().all(|name| fields.contains_key(*name))
-    };
-    paths
-        .iter()
-        .filter_map(|path| files_at(path, is_jsonl).ok())
-        .flatten()
-        .any(|it| begins_like_steps(&it))
+    paths.iter().filter(|path| path.exists()).any(|path| {
+        files_at(path, is_jsonl).map_or(true, |files| files.iter().any(begins_like_steps))
+    })
+}
+
+fn begins_like_steps(file: &TextFile) -> bool {
+    let Ok(lines) = file.lines().take(10).collect::<Result<Vec<_>, _>>() else { return true };
+    let mut texts = lines.into_iter().filter_map(|line| line.text).filter(|text| !text.is_empty());
+    let first = texts.next().unwrap_or_default();
+    let has_both =
+        |fields: Map<String, Value>| fields.contains_key("node") && fields.contains_key("step");
+    // A later line of a trace could have the name of the format as a topic.
+    first.contains(FORMAT)
+        || serde_json::from_str(&first)
+            .map_or_else(|_| texts.any(|it| it.contains(FORMAT)), has_both)
 }
 
 fn is_jsonl(name: &str) -> bool {
@@ -96,14 +101,11 @@ pub fn read(paths: &[PathBuf]) -> Result<Run, NotFollowed> {
         number,
         steps: Box::new(move || steps_of(number, files.clone())),
     };
+    let idle = first_voters.iter().filter(|voter| !files_of.contains_key(voter));
+    let mut assumptions = vec!["the files have all steps of all nodes".to_owned()];
+    assumptions.extend(idle.map(|voter| format!("voter {voter} has taken no step")));
     let replicas = files_of.into_iter().map(replica).collect();
-    Ok(Run {
-        first_voters,
-        extent,
-        replicas,
-        evidence: Evidence::Complete,
-        assumptions: Vec::new(),
-    })
+    Ok(Run { first_voters, extent, replicas, evidence: Evidence::Complete, assumptions })
 }
 
 /// Writes all steps of a run, one node after the other.

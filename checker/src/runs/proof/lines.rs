@@ -112,7 +112,7 @@ impl LineReader {
     }
 }
 
-/// Returns the files at a path. Of a directory, these are the wanted ones, down to four levels.
+/// Returns the files at a path. Of a directory, these are the wanted ones, down to eight levels.
 pub(super) fn files_at(
     path: &Path,
     is_wanted: fn(&str) -> bool,
@@ -124,7 +124,7 @@ pub(super) fn files_at(
             if depth == 0 || is_wanted(&name) && path.is_file() {
                 files.push(TextFile::open(&path)?);
             }
-        } else if depth < 4 {
+        } else if depth < 8 {
             match path.read_dir() {
                 Ok(entries) => pending.extend(entries.flatten().map(|it| (it.path(), depth + 1))),
                 Err(error) if depth == 0 => return Err(unreadable(&path, &error)),

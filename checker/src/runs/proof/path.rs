@@ -21,6 +21,10 @@ const MAX_VOTER_SETS: usize = 64;
 /// The extent was taken from a first reading.
 const CHANGED: Obstacle = Obstacle::Differs("the file has changed while it was read");
 
+/// The name of the rule that Raft's figure 8 breaks does not say this.
+const OLD_RECORD: &str =
+    "a commit ends with a record of an earlier epoch, for which no acknowledgement counts";
+
 /// Why a step is not possible now.
 #[derive(Clone, Copy)]
 pub(super) enum Obstacle {
@@ -96,6 +100,8 @@ pub(super) struct Path {
     /// How often each step was taken.
     counts: BTreeMap<&'static str, usize>,
     loaded_snapshots: usize,
+    /// Whether a leader has tried to commit a record of an earlier epoch.
+    commits_old_record: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -151,6 +157,7 @@ impl Path {
             records: Records::default(),
             committed: Record::default(),
             loaded_snapshots: 0,
+            commits_old_record: false,
         })
     }
 
@@ -164,10 +171,11 @@ impl Path {
     }
 
     pub(super) fn summary(self) -> Followed {
-        let notes = vec![
+        let mut notes = vec![
             format!("batches: {}", self.records.count()),
             format!("loaded snapshots: {}", self.loaded_snapshots),
         ];
+        notes.extend(self.commits_old_record.then(|| OLD_RECORD.to_owned()));
         let (steps, kinds) = (self.counts.values().sum(), self.counts);
         Followed { model: "proof", steps, kinds, notes, ..Followed::default() }
     }
@@ -180,6 +188,9 @@ impl Path {
             return Err(CHANGED);
         }
         match *step {
+            Step::Enter { epoch } if epoch < self.epoch(id) => {
+                Err(Obstacle::Differs("the node is in a later epoch already"))
+            }
             Step::Enter { epoch } => self.enter("enter an epoch", node, epoch, &[]),
             Step::Campaign { epoch } => {
                 let former = self.number(epoch).saturating_sub(1);
@@ -189,10 +200,7 @@ impl Path {
             Step::Lead { ref by } => self.become_leader(node, by.as_deref()),
             Step::Append { end, ref voters } => self.append(node, end, voters.as_deref()),
             Step::Fetch { start, end, last_epoch } => {
-                let record = match last_epoch {
-                    Some(epoch) => self.record(Position { epoch, end })?,
-                    None => self.leaders_record(epoch, end)?,
-                };
+                let record = self.fetched_record(epoch, end, last_epoch)?;
                 if end < last.position.end || start.is_some_and(|it| it != last.position.end) {
                     return Err(Obstacle::Differs(
                         "the batch has another place in its leader's log",
@@ -328,6 +336,7 @@ impl Path {
         if !support.counts_too_few {
             self.own_record(node, end)?;
         }
+        self.commits_old_record |= self.epoch_of(record) != epoch;
         let arguments = [("epoch", epoch), ("end", record.offset), ("voters", last.voters)];
         self.call("commit", node, &arguments, &support)?;
         self.nodes[node].committed = self.nodes[node].committed.max(record.offset);
@@ -439,11 +448,25 @@ impl Path {
         self.records.at(position).ok_or(Obstacle::Missing("no leader has created this batch"))
     }
 
-    /// Returns the record in the log of an epoch's leader that ends at this offset.
-    fn leaders_record(&self, epoch: usize, end: Offset) -> Result<Record, Obstacle> {
+    /// Returns the record that ends at this offset, for a node that fetches in this epoch.
+    fn fetched_record(
+        &self,
+        epoch: usize,
+        end: Offset,
+        last_epoch: Option<Epoch>,
+    ) -> Result<Record, Obstacle> {
         let log = self.records.of_leader(self.epochs[epoch]);
         let record = log.map(|log| self.records.cut(log, end)).filter(|it| it.position.end == end);
-        record.ok_or(Obstacle::Missing("the leader of the node's epoch lacks this batch"))
+        match (record, last_epoch) {
+            (Some(record), Some(epoch)) if record.position.epoch != epoch => {
+                Err(Obstacle::Differs("the leader's batch with this end is of another epoch"))
+            }
+            (Some(record), _) => Ok(record),
+            (None, Some(epoch)) => self.record(Position { epoch, end }),
+            (None, None) => {
+                Err(Obstacle::Missing("the leader of the node's epoch lacks this batch"))
+            }
+        }
     }
 
     /// Returns the record of a node's log that ends at this offset.

@@ -1,6 +1,7 @@
 //! Puts the steps of all nodes into one order. There is no common clock: a node keeps the order of
 //! its steps, and each step waits until its rules hold.
 
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use kraftig_spec::types::{Epoch, NodeId};
@@ -8,6 +9,9 @@ use kraftig_spec::types::{Epoch, NodeId};
 use super::path::{Extent, Obstacle, Path, View};
 use super::step::Step;
 use crate::runs::{Followed, NotFollowed, Place};
+
+const ENDS_EARLY: &str = "A log may end early: stop all nodes before you copy their logs. If they \
+                          are complete, this may be a fault of a node";
 
 /// The steps of a node. They are read when they are needed, so a long run needs little memory.
 pub(super) type Steps = Box<dyn Iterator<Item = Result<(Place, Step), NotFollowed>>>;
@@ -107,11 +111,17 @@ impl Run {
 
         // One replica is the cause, and the others wait for its later steps.
         let waiting = cursors.iter().filter_map(|cursor| {
-            let obstacle = settle(cursor.obstacle?, path.epoch(cursor.number), &cursors, &path);
-            Some((obstacle, cursor.number, cursor.next.as_ref()?))
+            let (own, epoch) = (cursor.obstacle?, path.epoch(cursor.number));
+            let obstacle = settle(own, cursor.number, &cursors, &path);
+            Some((
+                (obstacle.rank(), own.rank(), epoch),
+                obstacle,
+                cursor.number,
+                cursor.next.as_ref()?,
+            ))
         });
-        let cause = waiting.min_by_key(|(obstacle, node, _)| (obstacle.rank(), path.epoch(*node)));
-        let Some((obstacle, node, (place, step))) = cause else {
+        let Some((_, obstacle, node, (place, step))) = waiting.min_by_key(|(rank, ..)| *rank)
+        else {
             return Ok((path.summary(), Ok(())));
         };
         if let Some(observer) = &mut observer {
@@ -122,16 +132,23 @@ impl Run {
 }
 
 /// A leader has counted a node that lacks the vote or the acknowledgement. That breaks the rule if
-/// the node has come so far that this step cannot follow any more: it has left the epoch, or waits
-/// for the leader itself.
-fn settle(obstacle: Obstacle, epoch: Epoch, cursors: &[Cursor], path: &Path) -> Obstacle {
+/// no missing step of a third node can explain it: the node has left the epoch, or waits for the
+/// log of this epoch's leader, or is this leader.
+fn settle(obstacle: Obstacle, leader: NodeId, cursors: &[Cursor], path: &Path) -> Obstacle {
     let Obstacle::Minority { broken, awaited: Some(awaited) } = obstacle else { return obstacle };
-    let has_come_so_far = |cursor: &Cursor| match cursor.next {
-        Some(_) => path.epoch(awaited) >= epoch,
-        None => path.epoch(awaited) > epoch,
+    let waits_for_log = |cursor: &Cursor| {
+        let step = cursor.next.as_ref().map(|(_, step)| step);
+        matches!(step, Some(Step::Fetch { .. } | Step::Truncate { .. } | Step::Load { .. }))
+            && matches!(cursor.obstacle, Some(Obstacle::Missing(_)))
     };
-    let cursor = cursors.iter().find(|cursor| cursor.number == awaited);
-    if cursor.is_some_and(has_come_so_far) { Obstacle::Rule(broken) } else { obstacle }
+    let is_certain = match path.epoch(awaited).cmp(&path.epoch(leader)) {
+        Ordering::Less => false,
+        Ordering::Equal => {
+            awaited == leader || cursors.iter().any(|it| it.number == awaited && waits_for_log(it))
+        }
+        Ordering::Greater => true,
+    };
+    if is_certain { Obstacle::Rule(broken) } else { obstacle }
 }
 
 impl Evidence {
@@ -142,14 +159,12 @@ impl Evidence {
             }
             (Self::MayEndEarly, Obstacle::Minority { awaited: Some(awaited), .. }) => {
                 NotFollowed::Unmapped(format!(
-                    "{place} has heard more from node {awaited} than the logs show. Stop all nodes \
-                     before you copy their logs"
+                    "{place} has heard more from node {awaited} than the logs show. {ENDS_EARLY}"
                 ))
             }
             (Self::MayEndEarly, Obstacle::Differs(why) | Obstacle::Missing(why)) => {
                 NotFollowed::Unmapped(format!(
-                    "{place} does not fit the other logs: {why}. Stop all nodes before you copy \
-                     their logs"
+                    "{place} does not fit the other logs: {why}. {ENDS_EARLY}"
                 ))
             }
             (_, Obstacle::Rule(broken) | Obstacle::Minority { broken, .. }) => {

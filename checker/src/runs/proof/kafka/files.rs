@@ -17,7 +17,7 @@ pub(super) fn by_node(paths: &[PathBuf]) -> Result<BTreeMap<NodeId, Vec<TextFile
     // A rotated file need not name its node, so it goes with the others of its name.
     let mut by_name = BTreeMap::<PathBuf, Vec<(String, TextFile)>>::new();
     for path in paths {
-        for file in files_at(path, |name| name.contains(".log"))? {
+        for file in files_at(path, is_log)? {
             if let Some(time) = first(&file, MAX_PREAMBLE, |it| line::time(it).map(str::to_owned))?
             {
                 by_name.entry(name_before_rotation(&file.path)).or_default().push((time, file));
@@ -32,6 +32,18 @@ pub(super) fn by_node(paths: &[PathBuf]) -> Result<BTreeMap<NodeId, Vec<TextFile
         }
     }
     by_node.into_iter().map(|(node, files)| Ok((node, ordered(node, files)?))).collect()
+}
+
+/// Compressed files cannot be read. That is an error only for the log that has the quorum's lines.
+fn is_log(name: &str) -> bool {
+    let is_compressed = Path::new(name).extension().is_some_and(|extension| extension == "gz");
+    name.contains(".log") && (!is_compressed || name.starts_with("server"))
+}
+
+/// Whether this path is a file that begins like a log of Kafka with lines of the quorum.
+pub fn is_log_of_quorum(path: &Path) -> bool {
+    TextFile::open(path)
+        .is_ok_and(|file| matches!(first(&file, MAX_PREAMBLE, line::node), Ok(Some(_))))
 }
 
 fn ordered(node: NodeId, mut files: Vec<(String, TextFile)>) -> Result<Vec<TextFile>, NotFollowed> {

@@ -50,12 +50,20 @@ pub(super) enum Logged {
         epoch: Epoch,
         log: Position,
     },
-    /// The response to a fetch has arrived. It may demand a truncation.
-    FetchResponse {
-        diverges: bool,
-    },
+    /// The response to a fetch has arrived.
+    FetchResponse(Fetched),
     /// Any other message has arrived.
     Received,
+}
+
+/// What the response to a fetch makes a follower write.
+#[derive(Clone, Copy)]
+pub(super) enum Fetched {
+    Records {
+        bytes: i64,
+    },
+    /// It must remove at least the records from this offset on.
+    Diverging(Offset),
 }
 
 /// A change of the node's state in elections.
@@ -158,8 +166,10 @@ fn sent(request: &str) -> Option<Logged> {
 
 fn received(message: &str) -> Logged {
     if message.contains("data=FetchResponseData(") {
-        let diverges = number::<i32>(message, "divergingEpoch=EpochEndOffset(epoch=").is_some();
-        return Logged::FetchResponse { diverges };
+        let diverging =
+            message.split_once("divergingEpoch=").and_then(|(_, rest)| offset(rest, "endOffset="));
+        let records = Fetched::Records { bytes: number(message, "Records(size=").unwrap_or(0) };
+        return Logged::FetchResponse(diverging.map_or(records, Fetched::Diverging));
     }
     received_fetch(message).unwrap_or(Logged::Received)
 }

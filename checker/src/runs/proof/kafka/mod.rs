@@ -1,7 +1,7 @@
 //! Reads the logs of unchanged controllers of Apache Kafka into steps.
 //!
 //! Logs are no trace: they lack flushes, and may lack lines. So all of them are read once before
-//! the first step is taken, and no rule is said to be broken in logs that have a gap.
+//! the first step is taken, and no rule is said to be broken in logs that show a gap.
 
 mod files;
 mod line;
@@ -17,6 +17,7 @@ use super::path::Extent;
 use super::run::{Evidence, Replica, Run, Steps};
 use super::step::Step;
 use crate::runs::{NotFollowed, Place};
+pub use files::is_log_of_quorum;
 use line::{Logged, UnknownForm};
 use node::{Facts, NO_BEGINNING, Reader, WRONG_LEVEL};
 
@@ -33,8 +34,8 @@ pub fn read(paths: &[PathBuf]) -> Result<Run, NotFollowed> {
     let known = surveys.values().flatten().flat_map(|(facts, _)| &facts.voters);
     let voters: BTreeSet<NodeId> = known.copied().collect();
     if voters.is_empty() {
-        let why = "no file has the start of a voter, as Kafka logs it with the pattern \
-                   `[%d] %p %m (%c)%n` at the level INFO";
+        let why = "no file has the start of a voter. In directories, those with `.log` in their \
+                   name are read; the lines must be of Kafka 4, in the pattern `[%d] %p %m (%c)%n`";
         let error = surveys.into_values().find_map(Result::err);
         return Err(error.unwrap_or_else(|| NotFollowed::Unmapped(why.to_owned())));
     }
@@ -108,7 +109,7 @@ fn survey(id: NodeId, files: &[TextFile]) -> Result<(Facts, Extent), NotFollowed
         Facts { first_voters: None, .. } => Err(unmapped(NO_BEGINNING)),
         Facts { has_traced: false, .. } => Err(unmapped(WRONG_LEVEL)),
         facts if facts.releases.is_empty() => {
-            Err(unmapped("does not name its release: set all other loggers to INFO"))
+            Err(unmapped("does not name its release: give its lines at INFO too"))
         }
         facts => Ok((facts, extent)),
     }

@@ -8,13 +8,16 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use kraftig_spec::quorum::Position;
 use kraftig_spec::types::{Epoch, NodeId, Offset};
 
-use super::line::{Key, Logged, RELEASES, Role, Transition};
+use super::line::{Fetched, Key, Logged, RELEASES, Role, Transition};
 use crate::runs::proof::Step;
 
 pub(super) const WRONG_LEVEL: &str =
-    "has no lines at TRACE: set the logger org.apache.kafka.raft.KafkaRaftClient to that level";
+    "lacks lines at TRACE or DEBUG: set the logger org.apache.kafka.raft.KafkaRaftClient to TRACE";
 pub(super) const NO_BEGINNING: &str =
-    "does not begin with its first start: an earlier file is missing";
+    "does not begin with its first start: earlier lines are missing, or come later";
+
+/// No record of Kafka is smaller.
+const MIN_RECORD_BYTES: i64 = 7;
 
 /// Why the lines cannot be followed, as the predicate of a sentence about the node.
 type Checked = Result<(), String>;
@@ -55,14 +58,18 @@ struct Process {
     has_release: bool,
     /// Whether a line at TRACE has come since the start, or since the node began to lead.
     is_tracing: bool,
-    /// The correlation id of the next request, if it is known.
-    next_request: Option<u64>,
+    /// Whether the line at INFO about a high watermark has come, but not yet the one at DEBUG.
+    owes_high_watermark: bool,
+    /// The correlation id of the next request.
+    next_request: u64,
+    /// Another logger has the requests with which a leader checks a new voter.
+    may_skip_requests: bool,
     /// While it leads, the log ends that the fetches of its epoch have named.
     acknowledged: Option<BTreeMap<NodeId, Offset>>,
-    /// The voters in the batch whose line comes next.
+    /// The voters in the batch whose line comes next, or in the log that the next start reads.
     new_voters: Option<Vec<NodeId>>,
-    /// If it has not finished the response to a fetch: whether that demands a truncation.
-    response_diverges: Option<bool>,
+    /// The response to a fetch that it has not finished.
+    response: Option<Fetched>,
     download: Option<Position>,
 }
 
@@ -110,21 +117,34 @@ impl Reader {
             Logged::Attempt(epoch) if self.process.has_state => self.attempted = epoch,
             Logged::Attempt(_) => {}
             Logged::Transition(transition) => return self.transition(transition),
-            Logged::FirstHighWatermark if self.process.is_tracing => {}
+            Logged::FirstHighWatermark if self.process.is_tracing => {
+                self.process.owes_high_watermark = true;
+            }
             Logged::FirstHighWatermark => return Err(WRONG_LEVEL.to_owned()),
             Logged::Download(snapshot) => self.process.download = Some(snapshot),
             Logged::Snapshot(snapshot) => self.load(snapshot),
             Logged::Truncation(end) => {
                 self.steps.push_back(Step::Truncate { end });
-                (self.end, self.process.response_diverges) = (end, None);
+                (self.end, self.process.response) = (end, None);
+            }
+            Logged::LeaderHighWatermark(end) if end > self.end => {
+                return Err(gap(&format!(
+                    "it commits up to {end}, and its log ended at {}",
+                    self.end
+                )));
             }
             Logged::LeaderHighWatermark(end) => {
+                self.process.owes_high_watermark = false;
                 let others = self.process.acknowledged.iter().flatten();
                 let others = others.filter(|(_, fetched)| **fetched >= end).map(|(id, _)| *id);
                 let by = Some([self.id].into_iter().chain(others).collect());
                 self.steps.push_back(Step::Commit { end, by });
             }
-            Logged::FollowerHighWatermark(end) => self.steps.push_back(Step::Learn { end }),
+            Logged::FollowerHighWatermark(end) => {
+                self.process.owes_high_watermark = false;
+                self.steps.push_back(Step::Learn { end });
+            }
+            _ if self.process.owes_high_watermark => return Err(WRONG_LEVEL.to_owned()),
             traced => {
                 (self.process.is_tracing, self.facts.has_traced) = (true, true);
                 return self.read_traced(traced);
@@ -135,7 +155,7 @@ impl Reader {
 
     /// Reads a line at the level TRACE.
     fn read_traced(&mut self, logged: Logged) -> Checked {
-        self.process.response_diverges = None;
+        self.process.response = None;
         match logged {
             Logged::LeaderAppend { start, .. } if start != self.end => {
                 return Err(gap(&format!(
@@ -148,19 +168,19 @@ impl Reader {
                 self.extend(Step::Append { end, voters }, end);
             }
             Logged::FollowerAppend(Position { epoch, end }) => {
-                self.process.new_voters = None;
+                (self.process.new_voters, self.process.download) = (None, None);
                 // After a batch that it has rejected, the log is the same.
                 if end != self.end {
                     self.extend(Step::Fetch { start: None, end, last_epoch: Some(epoch) }, end);
                 }
             }
             Logged::Sent(request, sender) => {
-                if let Some(next) = self.process.next_request.filter(|next| *next != request) {
+                let next = self.process.next_request;
+                if request < next || request > next && !self.process.may_skip_requests {
                     return Err(gap(&format!("its request {request} comes in place of {next}")));
                 }
-                // Another logger has the requests with which a leader checks a new voter.
-                let is_leader = self.process.acknowledged.is_some();
-                self.process.next_request = request.checked_add(1).filter(|_| !is_leader);
+                self.process.next_request = request.saturating_add(1);
+                self.process.may_skip_requests = self.process.acknowledged.is_some();
                 if let Some(key) = sender {
                     self.note(key);
                 }
@@ -174,7 +194,7 @@ impl Reader {
                     *end = log.end.max(*end);
                 }
             }
-            Logged::FetchResponse { diverges } => self.process.response_diverges = Some(diverges),
+            Logged::FetchResponse(fetched) => self.process.response = Some(fetched),
             _ => {}
         }
         Ok(())
@@ -182,25 +202,34 @@ impl Reader {
 
     /// Compares the disk with the lines of the last process.
     fn start(&mut self, keys: Vec<Key>) -> Checked {
+        let are_static = keys.iter().all(|(_, directory)| directory.is_none());
         let voters = self.voters(keys);
-        let Some(mut end) = self.found_end.take() else {
-            return Err("does not say where its log ends: set all other loggers to INFO".to_owned());
+        let Some(end) = self.found_end.take() else {
+            return Err("does not say where its log ends: give its lines at INFO too".to_owned());
         };
-        let last = std::mem::take(&mut self.process);
-        self.process.next_request = Some(0);
-        if self.facts.first_voters.is_none() {
-            self.facts.first_voters = Some(voters.into_iter().collect());
-            let is_empty = end == Offset::ZERO && self.found_snapshot.end == Offset::ZERO;
+        let (last, snapshot) = (std::mem::take(&mut self.process), self.found_snapshot);
+        let ids = voters.iter().copied().collect();
+        let Some(first_voters) = &self.facts.first_voters else {
+            self.facts.first_voters = Some(ids);
+            let is_empty = end == Offset::ZERO && snapshot.end == Offset::ZERO;
             return if is_empty { Ok(()) } else { Err(NO_BEGINNING.to_owned()) };
+        };
+        if are_static && ids != *first_voters {
+            return Err(
+                "starts with other static voters, which the proof does not allow".to_owned()
+            );
         }
-        if last.download == Some(self.found_snapshot) {
-            end = self.found_snapshot.end;
-            self.load(self.found_snapshot);
+
+        let may_have_fetched = |records: i64| matches!(last.response, Some(Fetched::Records { bytes }) if records <= bytes / MIN_RECORD_BYTES);
+        if last.download == Some(snapshot) && end == snapshot.end {
+            self.load(snapshot);
         } else if end > self.end && last.acknowledged.is_some() {
             self.steps.push_back(Step::Append { end, voters: last.new_voters });
-        } else if end > self.end && last.response_diverges == Some(false) {
+        } else if end > self.end && may_have_fetched(end.0 - self.end.0) {
             self.steps.push_back(Step::Fetch { start: None, end, last_epoch: None });
-        } else if end < self.end && last.response_diverges == Some(true) {
+        } else if end < self.end
+            && matches!(last.response, Some(Fetched::Diverging(at)) if end <= at)
+        {
             self.steps.push_back(Step::Truncate { end });
         } else if end != self.end {
             return Err(format!(
@@ -210,8 +239,8 @@ impl Reader {
             ));
         }
         self.extend(Step::Crash { end }, end);
-        if self.found_snapshot.end > Offset::ZERO {
-            self.steps.push_back(Step::Learn { end: self.found_snapshot.end });
+        if snapshot.end > Offset::ZERO {
+            self.steps.push_back(Step::Learn { end: snapshot.end });
         }
         Ok(())
     }
@@ -236,7 +265,7 @@ impl Reader {
             Role::Leader(by) => {
                 self.steps.push_back(Step::Lead { by: Some(by) });
                 self.process.acknowledged = Some(BTreeMap::new());
-                (self.process.is_tracing, self.process.next_request) = (false, None);
+                (self.process.is_tracing, self.process.may_skip_requests) = (false, true);
                 return Ok(());
             }
             Role::Candidate => Some(self.id),
