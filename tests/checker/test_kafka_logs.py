@@ -1,10 +1,9 @@
 """`kraftig-check replay --kafka` with the recorded logs of a real run, as they are and with edits. No JVM runs here."""
 
 import gzip
-import os
 import re
 import shutil
-import subprocess
+import sys
 import tarfile
 
 import pytest
@@ -322,8 +321,8 @@ def prolong(logs, size):
 @pytest.mark.slow
 def test_a_gigabyte_needs_little_memory(logs):
     records = prolong(logs, 10**9)
-    with subprocess.Popen([KRAFTIG_CHECK, "replay", "--kafka", logs, "--html", logs / "run.html"], stdout=subprocess.PIPE, text=True) as process:
-        output = process.stdout.read()
-        _, status, usage = os.wait4(process.pid, 0)
-    assert status == 0 and int(re.search(r"batches: (\d+)", output)[1]) > records, output
-    assert usage.ru_maxrss < 200 * 1024
+    # A child inherits the peak of its parent, so that must be a small process.
+    measure = "import resource, subprocess, sys; subprocess.run(sys.argv[1:], check=True); print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)"
+    output = run(sys.executable, "-c", measure, KRAFTIG_CHECK, "replay", "--kafka", logs, "--html", logs / "run.html", limit=3600).stdout
+    assert int(re.search(r"batches: (\d+)", output)[1]) > records, output
+    assert int(output.split()[-1]) < 200 * 1024

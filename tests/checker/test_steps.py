@@ -64,6 +64,7 @@ def file(tmp_path):
     ("LEADER [1,2]; vote 1 1, fetch 1, acknowledge 1", "2: it has flushed its log up to there"),
     ("LEADER [1,2]; vote 1 1, fetch 1 2", "2 cannot take this step: the leader's batch with this end is of another epoch"),
     ("enter 5, enter 1", "1 cannot take this step: the node is in a later epoch already"),
+    ("LEADER, append 2, flush 2, acknowledge 2, commit 2, commit 1; FOLLOWER, fetch 2, flush 2, acknowledge 2, enter 2, learn 2", "accepted"),
     ("vote 1 2", "1 cannot take this step: the candidate has not campaigned"),
     ("", "cannot be followed: the files have no step"),
     (", ".join(f"enter {epoch}" for epoch in range(1, 256)), "accepted"),
@@ -135,7 +136,7 @@ def test_the_page_draws_the_steps_in_the_order_of_their_epochs(file, tmp_path, l
     page = (tmp_path / "run.html").read_text()
     places = [page.index(text) for text in ("2 votes for 1", "1 becomes the leader", "3 votes for 2", "2 becomes the leader", drawn)]
     assert places == sorted(places)
-    has(page, "1:0–1", "2:1–2", "assumed: the files have all steps of all nodes")
+    has(page, "1:0–1", "2:1–2", 'voted</th><td><span class="old"><del>1</del> → </span><ins>–</ins>', "assumed: the files have all steps of all nodes")
 
 
 def toy_raft(file, *arguments):
