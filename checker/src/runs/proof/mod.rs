@@ -5,8 +5,8 @@
 //!
 //! ```text
 //!  traces of kraftig ──traces.rs──┐
-//!  logs of Kafka ──────kafka/─────┼─▶ a Step for each change ──run.rs──▶ one order ──path.rs──▶ rules
-//!  JSON lines ─────────format.rs──┘   of a node
+//!  logs of Kafka ──────kafka/─────┼─▶ steps of each node ──run.rs──▶ one order ──path.rs──▶ rules
+//!  JSON lines ─────────format.rs──┘
 //! ```
 
 pub mod format;

@@ -16,8 +16,8 @@ const ENDS_EARLY: &str = "A log may end early: stop all nodes before you copy th
 /// The steps of a node. They are read when they are needed, so a long run needs little memory.
 pub(super) type Steps = Box<dyn Iterator<Item = Result<(Place, Step), NotFollowed>>>;
 
-/// Is told of each step in the order of the path, with the state of its node afterwards. A step that
-/// cannot be taken comes last.
+/// Is told of each step in the order of the path, with the state of its node afterwards. A step
+/// that cannot be taken comes last.
 pub type Observer<'a> = &'a mut dyn FnMut(NodeId, &Step, View);
 
 /// Whether a run has reached its end, or why it has not.
