@@ -8,6 +8,7 @@ mod client;
 mod cluster;
 mod connection;
 mod coordinator;
+mod extended;
 mod fetch_session;
 mod group;
 mod levels;
