@@ -5,6 +5,9 @@
 //!
 //! The first command searches the beginnings of all elections, and the second one shows them in a
 //! browser. The actors only elect: they fetch no records, and never crash.
+//!
+//! This search is a demonstration, and may omit states. It ends at `MAX_DEPTH`, and Stateright 0.31
+//! gives two states the same hash if they differ only in which actor has a timer.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
