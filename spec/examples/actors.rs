@@ -5,12 +5,10 @@
 //!
 //! The first command searches the beginnings of all elections, and the second one shows them in a
 //! browser. The actors only elect: they fetch no records, and never crash.
-//!
-//! This search is a demonstration, and may omit states. It ends at `MAX_DEPTH`, and Stateright 0.31
-//! gives two states the same hash if they differ only in which actor has a timer.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 
 use kraftig_spec::model::stateright::actor::{Actor, ActorModel, Id, Network, Out, model_timeout};
 use kraftig_spec::model::stateright::{Checker as _, Expectation, Model as _};
@@ -45,17 +43,25 @@ impl PartialOrd for Message {
     }
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Node {
+    core: State,
+    /// The timers that are set. Stateright 0.31 also has them, but its hash of a state omits which
+    /// actor has a timer, so that its search would confuse different states.
+    timers: BTreeSet<Timer>,
+}
+
 #[derive(Clone)]
 struct Voter;
 
 impl Actor for Voter {
     type Msg = Message;
     type Timer = Timer;
-    type State = State;
+    type State = Node;
     type Storage = ();
     type Random = ();
 
-    fn on_start(&self, id: Id, _: &Option<()>, out: &mut Out<Self>) -> State {
+    fn on_start(&self, id: Id, _: &Option<()>, out: &mut Out<Self>) -> Node {
         let config = Config {
             local: ReplicaKey { id: node_id(id), directory: DirectoryId::ABSENT },
             voters: VoterSet::fixed(VOTERS),
@@ -63,26 +69,28 @@ impl Actor for Voter {
             outside: Vec::new(),
             timeouts: Timeouts::default(),
         };
-        let (mut core, effects) = quorum::start(config, Restored::default()).expect("is valid");
-        run(&mut core, effects, None, out);
-        core
+        let (core, effects) = quorum::start(config, Restored::default()).expect("is valid");
+        let mut node = Node { core, timers: BTreeSet::new() };
+        run(&mut node, effects, None, out);
+        node
     }
 
-    fn on_msg(&self, _: Id, core: &mut Cow<State>, from: Id, it: Message, out: &mut Out<Self>) {
+    fn on_msg(&self, _: Id, node: &mut Cow<Node>, from: Id, it: Message, out: &mut Out<Self>) {
         match it {
             Message::Request(request) => {
                 let event = Event::Requested { request: request.clone() };
-                handle(core.to_mut(), event, Some(&(from, request)), out);
+                handle(node.to_mut(), event, Some(&(from, request)), out);
             }
             Message::Response(request, response) => {
                 let event = Event::Answered { from: node_id(from), request, response };
-                handle(core.to_mut(), event, None, out);
+                handle(node.to_mut(), event, None, out);
             }
         }
     }
 
-    fn on_timeout(&self, _: Id, core: &mut Cow<State>, timer: &Timer, out: &mut Out<Self>) {
-        handle(core.to_mut(), Event::TimerFired { timer: *timer }, None, out);
+    fn on_timeout(&self, _: Id, node: &mut Cow<Node>, timer: &Timer, out: &mut Out<Self>) {
+        node.to_mut().timers.remove(timer);
+        handle(node.to_mut(), Event::TimerFired { timer: *timer }, None, out);
     }
 }
 
@@ -90,11 +98,12 @@ impl Actor for Voter {
 type Asked<'a> = Option<&'a (Id, Request)>;
 
 /// Takes a step, and sends the requests for votes that are new after it.
-fn handle(core: &mut State, event: Event<()>, asked: Asked, out: &mut Out<Voter>) {
-    let earlier = quorum::requests(core);
-    let effects = quorum::step(core, event);
-    run(core, effects, asked, out);
-    for (to, request) in quorum::requests(core).into_iter().filter(|it| !earlier.contains(it)) {
+fn handle(node: &mut Node, event: Event<()>, asked: Asked, out: &mut Out<Voter>) {
+    let earlier = quorum::requests(&node.core);
+    let effects = quorum::step(&mut node.core, event);
+    run(node, effects, asked, out);
+    for (to, request) in quorum::requests(&node.core).into_iter().filter(|it| !earlier.contains(it))
+    {
         if matches!(request, Request::Vote(_)) {
             out.send(Id::from(to.0 as usize), Message::Request(request));
         }
@@ -102,12 +111,20 @@ fn handle(core: &mut State, event: Event<()>, asked: Asked, out: &mut Out<Voter>
 }
 
 /// Runs the effects that an election needs.
-fn run(core: &mut State, effects: Vec<Effect<()>>, asked: Asked, out: &mut Out<Voter>) {
+fn run(node: &mut Node, effects: Vec<Effect<()>>, asked: Asked, out: &mut Out<Voter>) {
     for effect in effects {
         match (effect, asked) {
-            (Effect::SetTimer { timer, .. }, _) => out.set_timer(timer, model_timeout()),
-            (Effect::CancelTimer { timer }, _) => out.cancel_timer(timer),
-            (Effect::Flush, _) => handle(core, Event::Flushed { end: core.log().end }, None, out),
+            (Effect::SetTimer { timer, .. }, _) => {
+                node.timers.insert(timer);
+                out.set_timer(timer, model_timeout());
+            }
+            (Effect::CancelTimer { timer }, _) => {
+                node.timers.remove(&timer);
+                out.cancel_timer(timer);
+            }
+            (Effect::Flush, _) => {
+                handle(node, Event::Flushed { end: node.core.log().end }, None, out)
+            }
             (Effect::Respond { response }, Some((sender, request))) => {
                 let Response { epoch, leader, error, answer } = response;
                 let Answer::Vote(vote) = answer else { unreachable!("only votes are requested") };
@@ -128,12 +145,13 @@ fn main() {
         .actors(VOTERS.map(|_| Voter))
         .init_network(Network::new_unordered_nonduplicating([]))
         .property(Expectation::Always, "an epoch has at most one leader", |_, state| {
-            let leaders = || state.actor_states.iter().filter(|core| core.is_leader());
+            let cores = || state.actor_states.iter().map(|node| &node.core);
+            let leaders = || cores().filter(|core| core.is_leader());
             let of_epoch = |epoch| leaders().filter(|core| core.election().epoch == epoch).count();
             leaders().all(|leader| of_epoch(leader.election().epoch) == 1)
         })
         .property(Expectation::Sometimes, "a leader is elected", |_, state| {
-            state.actor_states.iter().any(|core| core.is_leader())
+            state.actor_states.iter().any(|node| node.core.is_leader())
         });
 
     let mut arguments = std::env::args().skip(1);
@@ -144,6 +162,7 @@ fn main() {
     } else {
         let search = model.checker().target_max_depth(MAX_DEPTH).spawn_bfs().join();
         search.assert_properties();
-        println!("In all {} states, an epoch has at most one leader.", search.unique_state_count());
+        let states = search.unique_state_count();
+        println!("An epoch has at most one leader, up to depth {MAX_DEPTH} ({states} states).");
     }
 }

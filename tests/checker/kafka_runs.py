@@ -48,7 +48,7 @@ def controllers(base: Path, kinds: str, voters: Iterable[int], dynamic: bool, **
 
 
 def replace_leader(cluster: Cluster, fault: str) -> None:
-    """`fault` is kill, stop, pause, or isolate: the leader then has records that nobody fetches."""
+    """`fault` is kill, stop, pause, or isolate: the leader then has records that no follower fetches."""
     cluster.caught_up()
     leader, epoch = cluster.leader()
     if fault == "isolate":

@@ -278,7 +278,7 @@ def test_a_node_that_waits_for_a_log_that_ends_early_does_not_blame_its_leader(l
     """The voter waits for the campaign of a node without a log."""
     epoch, leader, voter = elections(logs)[-1]
     edit(logs, voter, vote_line(epoch), lambda found: found[0].replace(f"ReplicaKey(id={leader},", "ReplicaKey(id=9,", 1))
-    has(outcome("--kafka", logs), NOT_FOLLOWED, f"node {leader} has heard more from node {voter}")
+    has(outcome("--kafka", logs), NOT_FOLLOWED, f"node {leader} depends on steps of node {voter}")
 
 
 def test_the_flag_is_forgotten(logs):

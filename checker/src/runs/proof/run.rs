@@ -127,7 +127,7 @@ impl Run {
         if let Some(observer) = &mut observer {
             observer(node, step, path.view(node));
         }
-        Ok((path.summary(), Err(self.evidence.judge(obstacle, place.clone()))))
+        Ok((path.summary(), Err(self.evidence.verdict(obstacle, place.clone()))))
     }
 }
 
@@ -152,14 +152,14 @@ fn settle(obstacle: Obstacle, leader: NodeId, cursors: &[Cursor], path: &Path) -
 }
 
 impl Evidence {
-    fn judge(&self, obstacle: Obstacle, place: Place) -> NotFollowed {
+    fn verdict(&self, obstacle: Obstacle, place: Place) -> NotFollowed {
         match (self, obstacle) {
             (Self::Lacks(voter), Obstacle::Minority { .. } | Obstacle::Missing(_)) => {
                 NotFollowed::Unmapped(format!("the trace of voter {voter} is missing"))
             }
             (Self::MayEndEarly, Obstacle::Minority { awaited: Some(awaited), .. }) => {
                 NotFollowed::Unmapped(format!(
-                    "{place} has heard more from node {awaited} than the logs show. {ENDS_EARLY}"
+                    "{place} depends on steps of node {awaited} that the logs lack. {ENDS_EARLY}"
                 ))
             }
             (Self::MayEndEarly, Obstacle::Differs(why) | Obstacle::Missing(why)) => {

@@ -1,7 +1,7 @@
 //! Turns the lines of one controller into its steps, and notices lines that are missing.
 //!
 //! One thread of Kafka runs the quorum, so the lines are in the order of the changes. Each comes
-//! after its change: a kill can hide the last change, but no other node can have heard of that one.
+//! after its change: a kill can hide the last change, but no message about that one was sent yet.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -29,7 +29,7 @@ pub(super) struct Facts {
     pub(super) first_voters: Option<BTreeSet<NodeId>>,
     /// All nodes that it has ever known as voters.
     pub(super) voters: BTreeSet<NodeId>,
-    /// Up to two directories of each node that it has heard of.
+    /// Up to two directories of each node that its lines name.
     pub(super) directories: BTreeMap<NodeId, BTreeSet<String>>,
     pub(super) releases: BTreeSet<String>,
     pub(super) has_traced: bool,
