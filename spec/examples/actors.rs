@@ -123,7 +123,7 @@ fn run(node: &mut Node, effects: Vec<Effect<()>>, asked: Asked, out: &mut Out<Vo
                 out.cancel_timer(timer);
             }
             (Effect::Flush, _) => {
-                handle(node, Event::Flushed { end: node.core.log().end }, None, out)
+                handle(node, Event::Flushed { end: node.core.log().end }, None, out);
             }
             (Effect::Respond { response }, Some((sender, request))) => {
                 let Response { epoch, leader, error, answer } = response;
