@@ -3,6 +3,7 @@
 import time
 import uuid
 from functools import partial
+from itertools import count
 
 import pytest
 
@@ -59,6 +60,23 @@ def test_throttled_consumer_gets_an_empty_response(node):
             return response["ThrottleTimeMs"] > 0 and response
 
         assert until("the consumer is throttled", throttled_response, 48, every_s=0)["Responses"] == []
+
+
+def test_throttled_consumer_keeps_its_session(node):
+    with node.login("alice") as client:
+        produce(client, 60000)
+    user = node.new_user()
+    with node.login(user) as client:
+        fields = fetch_fields("open", max_bytes=1 << 20)
+        session, epochs = client.send("Fetch", 12, SessionEpoch=0, **fields)["SessionId"], count(1)
+        set_quota(node, {"user": user}, "consumer_byte_rate", 10000)
+
+        def is_throttled():
+            response = client.send("Fetch", 12, SessionId=session, SessionEpoch=next(epochs), **fields)
+            assert response["ErrorCode"] == 0 and response["SessionId"] == session != 0
+            return response["ThrottleTimeMs"] > 0 and response["Responses"] == []
+
+        until("the consumer is throttled", is_throttled, 48, every_s=0)
 
 
 def test_share_fetch_counts_against_the_quota_of_consumers(node):

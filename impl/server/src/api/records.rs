@@ -2,13 +2,11 @@
 
 use std::sync::Arc;
 
-use kraftig_log::ReadSlice;
 use kraftig_wire::messages::fetch_request::FetchRequest;
-use kraftig_wire::messages::fetch_response::FetchResponse;
 
 use super::authorizer::Verdict;
 use super::handler::Call;
-use crate::broker::handlers::fetch::{self, Fetched};
+use crate::broker::handlers::fetch::{self, Fetched, Permissions};
 use crate::net::{Answer, RequestError};
 use crate::repair;
 
@@ -41,18 +39,15 @@ pub(super) async fn fetch(mut call: Call<'_>) -> Result<Option<Answer>, RequestE
     }
     let leaders = call.broker.leaders(call.context);
     let (replicas, sessions) = (&call.broker.replicas, &call.broker.fetch_sessions);
-    let unreadable = |topics: &mut dyn Iterator<Item = &Arc<str>>, is_follower| {
+    let authorize = |topics: &mut dyn Iterator<Item = &Arc<str>>, is_follower| {
         call.access::<FetchRequest>().map(|access| access.unreadable(topics, is_follower))
     };
+    let admit = |bytes| usage.is_none_or(|usage| usage.may_receive(bytes));
+    let permissions = Permissions { authorize, admit };
     let hurried = call.context.connection.hurried();
     let Fetched { response, slices } =
-        fetch::handle(replicas, sessions, leaders, call.version, request, unreadable, hurried)
+        fetch::handle(replicas, sessions, leaders, call.version, request, permissions, hurried)
             .await;
-    if usage.is_some_and(|usage| !usage.may_receive(slices.iter().map(ReadSlice::len).sum())) {
-        // The session does not know that its response is discarded, so it ends.
-        sessions.end(response.session_id);
-        return Ok(Some(call.encode::<FetchRequest>(FetchResponse::default())?.into()));
-    }
     call.count_errors::<FetchRequest>(&response);
     Answer::fetched(call.correlation_id, call.version, response, slices).map(Some)
 }

@@ -28,6 +28,8 @@ const RACK_VERSION: i16 = 11;
 const PURGES_VERSION: i16 = 12;
 /// The timestamp in `ListOffsets` that requests the record with the largest timestamp.
 const MAX_TIMESTAMP: i64 = -3;
+/// The error in the trace of a response that a quota has emptied. Its session continues.
+const THROTTLED: i16 = ErrorCode::THROTTLING_QUOTA_EXCEEDED.0;
 /// Why the records of a response are excused.
 const TRUNCATED: &str = "the log was truncated meanwhile";
 
@@ -116,16 +118,22 @@ impl Reads {
             })?;
             checked += 1;
         }
-        if let (Ok(id), Some(mut positions)) = (response.session, positions) {
-            if is_incremental(&request, id) {
-                check_omitted(context, since, reader, &positions, response)?;
-            }
-            for (partition, read) in &response.reads {
-                if let Some((_, sent)) = positions.get_mut(partition) {
-                    *sent = Sent::of(read);
+        match (response.session, positions) {
+            (Ok(id), Some(mut positions)) => {
+                if is_incremental(&request, id) {
+                    check_omitted(context, since, reader, &positions, response)?;
                 }
+                for (partition, read) in &response.reads {
+                    if let Some((_, sent)) = positions.get_mut(partition) {
+                        *sent = Sent::of(read);
+                    }
+                }
+                self.sessions.put(id, &request, positions);
             }
-            self.sessions.put(id, &request, positions);
+            (Err(THROTTLED), Some(positions)) if is_incremental(&request, request.session.0) => {
+                self.sessions.put(request.session.0, &request, positions);
+            }
+            _ => {}
         }
         Ok(checked)
     }

@@ -162,7 +162,10 @@ pub(crate) fn fetch_response(response: &FetchResponse) -> client_trace::FetchRes
         partitions
             .map(|one| (partition(&topic.topic, topic.topic_id, one.partition_index), read(one)))
     });
+    let is_throttled = response.throttle_time_ms > 0 && response.responses.is_empty();
     let session = match ErrorCode(response.error_code) {
+        // Unlike other empty responses, it does not claim that the partitions are unchanged.
+        ErrorCode::NONE if is_throttled => Err(ErrorCode::THROTTLING_QUOTA_EXCEEDED.0),
         ErrorCode::NONE => Ok(response.session_id),
         error => Err(error.0),
     };

@@ -38,16 +38,26 @@ impl From<FetchResponse> for Fetched {
 /// The topics that a client may not read, or `None` without an authorizer.
 pub type Unreadable = Option<HashSet<Arc<str>>>;
 
-/// Returns when the response is [due](kraftig_spec::partition::consumer::Contents). `authorize`
-/// selects the unreadable topics of the session, and receives whether the client is a follower.
-/// When `hurried` completes, the fetch returns what it has.
+/// What the client of a fetch may receive.
+pub struct Permissions<A, Q> {
+    /// Selects the unreadable topics of the session, and receives whether the client is a follower.
+    pub authorize: A,
+    /// Returns whether the quotas permit a response with this number of bytes of records.
+    pub admit: Q,
+}
+
+/// Returns when the response is [due](kraftig_spec::partition::consumer::Contents). When `hurried`
+/// completes, the fetch returns what it has.
 pub async fn handle(
     replicas: &ReplicaManager,
     sessions: &FetchSessions,
     leaders: Leaders<'_>,
     version: i16,
     request: FetchRequest,
-    authorize: impl FnOnce(&mut dyn Iterator<Item = &Arc<str>>, bool) -> Unreadable,
+    Permissions { authorize, admit }: Permissions<
+        impl FnOnce(&mut dyn Iterator<Item = &Arc<str>>, bool) -> Unreadable,
+        impl FnOnce(usize) -> bool,
+    >,
     hurried: impl Future<Output = ()>,
 ) -> Fetched {
     let names = |topic: TopicRef<'_>| replicas.topic_name(topic);
@@ -84,7 +94,16 @@ pub async fn handle(
     } else {
         fetch.wait(read, offline, leads_more, pin!(hurried)).await
     };
-    fetch.response(found)
+    let slices = found.iter().filter_map(|read| read.outcome.as_ref().ok()?.slice.as_ref());
+    if admit(slices.map(ReadSlice::len).sum()) {
+        fetch.response(found)
+    } else if fetch.context.is_incremental() {
+        // The session has stored none of the results, so its next request reads them again.
+        fetch.response(Vec::new())
+    } else {
+        // As in Kafka, a session does not begin with a response that lacks its partitions.
+        FetchResponse::default().into()
+    }
 }
 
 struct Fetch<'a> {
