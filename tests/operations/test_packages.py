@@ -93,7 +93,7 @@ class Installed(Packaged):
         """Runs a script of the package. The commands for users and services have no effect."""
         stubs = self.base / "stubs"
         stubs.mkdir(exist_ok=True)
-        for command in ("getent", "useradd", "systemctl"):
+        for command in ("getent", "useradd", "systemctl", "chgrp"):
             (stubs / command).write_text("#!/bin/sh\n")
             (stubs / command).chmod(0o755)
         run("env", f"DPKG_ROOT={self.root}", f"PATH={stubs}:{os.environ['PATH']}", self.root / "DEBIAN" / name, *args)
@@ -198,7 +198,8 @@ def test_deb(package, tmp_path):
     eq(topics.stdout, "hello\n", "topics that a health check lists")
     node.stop()
     assert (node.data / "meta.properties").exists(), "the data is not in the unit's directory"
-    assert "/tmp" not in (node.root / "etc" / "kraftig" / "server.properties").read_text()
+    settings = node.root / "etc" / "kraftig" / "server.properties"
+    assert "/tmp" not in settings.read_text() and settings.stat().st_mode & 0o777 == 0o640
 
 
 def test_deb_formats_once(package, tmp_path):

@@ -29,6 +29,14 @@ impl Prepare {
         self.logging.prepare();
         let config = Config::load(&self.file, &[])?;
         self.logging.start("info", config.node_id);
+        let is_temporary = |it: &&PathBuf| it.starts_with("/tmp") || it.starts_with("/var/tmp");
+        if let Some(directory) = config.log_dirs.iter().find(is_temporary) {
+            tracing::warn!(
+                target: "kraftig::server::prepare",
+                "The system deletes old files below {}. Set log.dirs to a lasting place, such as /var/lib/kraftig",
+                directory.display()
+            );
+        }
         let cluster_id = cluster_id_variable();
         if disk::exists(&self.if_exists)? {
             format_new(&config, cluster_id.as_deref(), &NewCluster::default(), out)?;
