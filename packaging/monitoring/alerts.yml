@@ -273,12 +273,12 @@ groups:
           description: 'Offsets that {{ $labels.instance }} has given up in the last hour: about {{ $value | printf "%.0f" }}.'
           runbook_url: '{{ or $externalLabels.kraftig_docs "docs" }}/troubleshooting.md#records-are-lost'
       - alert: KraftigScrubOverdue
-        expr: kraftig_log_scrub_age_seconds > 14 * 86400
+        expr: kraftig_log_scrub_age_seconds > 14 * 86400 or (time() - process_start_time_seconds > 14 * 86400 and on (job, instance) kraftig_log_scrubbed_bytes_total unless on (job, instance) kraftig_log_scrub_age_seconds)
         labels:
           severity: warning
         annotations:
           summary: No scrub of a log directory has ended for 14 days
-          description: 'The last scrub of {{ $labels.directory }} on {{ $labels.instance }} ended {{ $value | humanizeDuration }} ago.'
+          description: 'No scrub of {{ or $labels.directory "any log directory" }} on {{ $labels.instance }} has ended for {{ $value | humanizeDuration }}.'
           runbook_url: '{{ or $externalLabels.kraftig_docs "docs" }}/troubleshooting.md#files-are-damaged'
 
   - name: kraftig-tiering

@@ -15,6 +15,7 @@ HANGING, UNSTABLE = REPLICAS + "partitionswithlatetransactionscount", "kafka_clu
 BACKLOG = "kafka_server_brokertopicmetrics_remotecopylagbytes"
 EXPIRY, ISSUED = "kraftig_certificate_expiry_timestamp_seconds", "kraftig_certificate_start_timestamp_seconds"
 LAG, STARTED = CONTROLLER + "lastappliedrecordlagms", "process_start_time_seconds"
+AGE, SCRUBBED = "kraftig_log_scrub_age_seconds", "kraftig_log_scrubbed_bytes_total"
 DAY, MIB = 86400, 1 << 20
 STEP_MINUTES, HEALTHY_STEPS, STEPS = 2, 3, 25
 
@@ -58,7 +59,7 @@ FAULTS = {
     "ReplicaWithheld": ("kraftig_log_withheld_replicas", 0, constant(1)),
     "CommittedRecordsCut": ("kraftig_log_cut_offsets_total", 3, constant(100)),
     "RecordsGivenUp": ("kraftig_log_given_up_offsets_total", 3, constant(100)),
-    "ScrubOverdue": ("kraftig_log_scrub_age_seconds", 9 * 86400, constant(15 * 86400)),
+    "ScrubOverdue": (AGE, 9 * 86400, constant(15 * 86400)),
     "UploadsFallBehind": (BACKLOG, 0, growing(1000, 100)),
     "StoreFails": ("kraftig_tiering_store_failing", 0, constant(1)),
     "StoreNotShared": ("kraftig_tiering_store_not_shared", 0, constant(1)),
@@ -115,6 +116,7 @@ def test_each_alert_fires_for_its_fault_and_for_no_other(tmp_path):
         BACKLOG: growing(50_000, -100),
         "kraftig_tiering_store_failing": lambda minutes: int(minutes <= 5),
     }
+    never_scrubbed = {SCRUBBED: constant(1), AGE: lambda minutes: "_" if minutes else "stale"}
     cases += [
         case("healthy", {}, []),
         case("a restart", restart, []),
@@ -130,6 +132,10 @@ def test_each_alert_fires_for_its_fault_and_for_no_other(tmp_path):
         case("it is not renewed", {ISSUED: constant(-5 * DAY), EXPIRY: constant(2 * DAY)}, ["CertificateExpiresSoon"]),
         case("events between a start and the first scrape", {STARTED: constant(300)}, ["UncleanElection", "DamageNoticed", "CommittedRecordsCut", "RecordsGivenUp"]),
         case("a start without events", {STARTED: constant(300)} | {series: constant(0) for series in HEALTHY if series.endswith("_total")}, []),
+        case("the first scrub does not end", never_scrubbed | {STARTED: constant(-15 * DAY)}, ["ScrubOverdue"]),
+        case("the first scrub runs", never_scrubbed, []),
+        case("an old process has scrubbed", {SCRUBBED: constant(1), STARTED: constant(-15 * DAY)}, []),
+        case("an old controller has no scrub", {AGE: never_scrubbed[AGE], STARTED: constant(-15 * DAY)}, []),
         case("two clusters", {}, [], [(ACTIVE + '{job="kraftig-2"}', 1), ('kafka_server_raft_metrics_current_epoch{job="kraftig-2"}', 1)]),
     ]
     result = promtool_test(tmp_path, cases)
