@@ -6,8 +6,10 @@ from pathlib import Path
 from struct import pack
 
 import pytest
+from confluent_kafka import Consumer, TopicPartition
 
 from tests.checker.browser import Browser
+from tests.harness.cleanup import defer
 from tests.harness.cluster import Cluster
 from tests.harness.node import Node
 from tests.harness.programs import KRAFTIG, run
@@ -26,6 +28,8 @@ NUMBERS = {
     pack(">q", 1_700_000_000_000): "1700000000000 as Long",
     pack(">f", 0.1): "0.1 as Float",
     pack(">d", 21.5): "21.5 as Double",
+    b"\x0a\x04user\x10\x1d": "0a 04 75 73 65 72 10 1d",  # Protobuf
+    b"\x08\x96\x01\x80": "144048512 as Integer",
     b"text": "text",
 }
 SCHEMAS = {
@@ -109,6 +113,13 @@ def escapes(console: Console) -> None:
         assert [record["offset"] for record in records] == offsets, text
     console.open("records", topic="escaped", text="<B>")
     console.shows(VALUES, [ESCAPED[5].decode()])
+    console.open("records", topic="escaped", start="offset")
+    for text in ('"Zürich"', '"ZÜRICH"', ESCAPED[2].decode(), '"a😀b"', r'{"city": "東京", "lines": "one\n\ttwo"}'):
+        console.shows(VALUES, text)
+    console.click("summary", "東京")
+    console.shows("pre.value", '"city": "東京"')
+    console.enter("[name=format]", "text")
+    console.shows(VALUES, ESCAPED[0].decode())
 
 
 def test_records(browser: Browser, node: Node, step: Callable[..., None]) -> None:
@@ -124,6 +135,37 @@ def test_records(browser: Browser, node: Node, step: Callable[..., None]) -> Non
     console = Console.of(browser, node.bootstrap)
     for check in (numbers, schemas, all_bytes, escapes):
         step(check.__name__, check, console)
+
+
+def test_groups_and_long_names(browser: Browser, node: Node) -> None:
+    topics = [f"{'an-application-' * 6}store-{number}-{'changelog-' * 6}" for number in (1, 2)]
+    for topic in topics:
+        create_topic(node.bootstrap, topic, 1, "--config", "retention.ms=-1")
+    produce(node.bootstrap, topics[0], [{"value": "old", "timestamp": 1_700_000_000_000}] * 60)
+    for group, topic in zip(("billing", "idle"), topics, strict=True):
+        member = Consumer({"bootstrap.servers": node.bootstrap, "group.id": group, "enable.auto.commit": False})
+        defer(member.close)
+        member.subscribe([topic])
+        until("the member has joined", lambda member=member: (member.poll(0.1), member.assignment())[1])
+        if group == "billing":
+            member.commit(offsets=[TopicPartition(topic, 0, 10)], asynchronous=False)
+    console = Console.of(browser, node.bootstrap)
+    console.open()
+    console.shows(".verdict .summary", "2 groups")
+    console.shows(".legend", "50 records")
+    console.shows("td .badge", "behind")
+    console.check_page("group-behind")
+    console.click(".verdict .subjects a", "billing")
+    console.shows("h1", ["billing"])
+    console.open()
+    console.click("a.help")
+    console.shows("h2", ["A group falls behind"])
+    console.shows(".manual pre", "kraftig ")
+    console.check_page("help")
+    console.open("topics")
+    console.shows("td.name", topics[1])
+    assert set(browser.select("td.name", "e.scrollWidth <= e.clientWidth")) == {True}
+    console.check_page("long-names")
 
 
 def test_broker(browser: Browser, tmp_path: Path) -> None:

@@ -5,6 +5,7 @@ import hashlib
 import os
 import platform
 import re
+import shutil
 import sys
 import sysconfig
 import venv
@@ -13,7 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.harness.programs import KRAFTIG, ROOT, run
+from tests.clients.aged.programs import install
+from tests.harness.programs import KAFKA, KRAFTIG, PROGRAMS, ROOT, run
 from tests.harness.waiting import LIMIT_S, until
 
 WHEEL = ROOT / "packaging/wheel"
@@ -34,11 +36,20 @@ def test_marker(kraftig_cluster):
 """
 # For each language: the file, the text around the recipe, and the command that runs it.
 RECIPES = {
-    "java": ("Recipe.java", "class Recipe { public static void main(String[] args) throws Exception {\n%s}}", ["java"]),
-    "go": ("recipe_test.go", 'package recipe\nimport ("encoding/json"; "fmt"; "os"; "os/exec"; "testing")\nfunc TestRecipe(t *testing.T) {\n%s}',
-           ["go", "test", "-v", "-count=1", "-vet=off"]),
+    "java": ("Recipe.java", "import java.io.*; import java.util.*; import org.apache.kafka.clients.producer.*; import org.apache.kafka.common.serialization.*;\n"
+             "public class Recipe { public static void main(String[] args) throws Exception {\n%s}}", [KAFKA, "run"]),
+    "go": ("recipe_test.go", 'package recipe\nimport ("os"; "strings"; "testing"; "github.com/twmb/franz-go/pkg/kgo")\nfunc TestRecipe(t *testing.T) {\n%s}',
+           ["go", "test", "-count=1", "-vet=off"]),
     "js": ("recipe.mjs", "%s", ["node"]),
+    "python": ("test_recipe.py", "%s", [sys.executable, "-m", "pytest"]),
 }
+PYTHON_RECIPE = """
+import os, confluent_kafka
+def test_recipe():
+    producer = confluent_kafka.Producer({"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]})
+    producer.produce("orders", "paid")
+    assert producer.flush(60) == 0
+"""
 
 
 def examples(language: str) -> list[str]:
@@ -94,15 +105,26 @@ def test_only_a_static_binary_is_tagged_for_every_linux(flag: str, systems: list
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("language", RECIPES)
-def test_a_recipe_kills_a_broker_and_reports_a_failed_command(language: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize("language", [pytest.param("java", marks=pytest.mark.kafka), "go", "js", "python"])
+def test_a_recipe_writes_a_record(language: str, tmp_path: Path) -> None:
     name, frame, command = RECIPES[language]
-    [recipe] = examples(language)
+    (tmp_path / name).write_text(frame % (PYTHON_RECIPE if language == "python" else examples(language)[0]))
+    if language == "js":
+        install("kafkajs", tmp_path)
+    for file in ("go.mod", "go.sum"):
+        shutil.copy(PROGRAMS / "franz" / file, tmp_path)
+    script = '"$@" >&2 && "$0" consume orders'
+    dev = (KRAFTIG, "dev", "--brokers", 3, "--topic", "orders:6", "--")
+    assert run("env", "-C", tmp_path, *dev, "sh", "-c", script, KRAFTIG, *command, name, limit=10 * LIMIT_S).stdout == "paid\n"
+
+
+@pytest.mark.slow
+def test_the_script_kills_a_broker_and_reports_a_failed_command(tmp_path: Path) -> None:
     (tmp_path / "kraftig").symlink_to(KRAFTIG)
     (place := tmp_path / "place").mkdir()
     env = {"PATH": f"{tmp_path}:{os.environ['PATH']}", "TMPDIR": str(place)}
     for node, status, output in [(2, 0, r"^(127\.0\.0\.1:\d+,?){3}$"), (7, 1, "No node has the id 7")]:
-        (tmp_path / name).write_text(frame % recipe.replace("kill 2", f"kill {node}"))
-        result = run(*command, tmp_path / name, env=env, ok=False, limit=3 * LIMIT_S)
+        (tmp_path / "script.mjs").write_text(examples("js")[1].replace("kill 2", f"kill {node}"))
+        result = run("node", tmp_path / "script.mjs", env=env, ok=False, limit=3 * LIMIT_S)
         assert result.returncode == status and re.search(output, result.stdout + result.stderr, re.M), result
         until("the data is deleted", lambda: not list(place.glob("kraftig-*")))

@@ -64,6 +64,9 @@ def test_report_has_no_secrets_or_records(tmp_path):
         "sasl.oauthbearer.jwks.endpoint.url": (f"https://me:{SECRET}?@localhost/?mail=a@b&key={SECRET}", "https://[hidden]"),
         "sasl.oauthbearer.expected.issuer": (f"me:{SECRET}@localhost", "[hidden]@localhost"),
         "sasl.oauthbearer.scope": (f'all password="a {SECRET}"', "all password=[hidden]"),
+        # What a stray backslash makes of the next line.
+        "broker.rack": (f"a,delegation.token.secret.key = b {SECRET}", "a,delegation.token.secret.key =[hidden]"),
+        "sasl.oauthbearer.sub.claim.name": (f"subssl.keystore.key:b {SECRET}", "subssl.keystore.key:[hidden]"),
     }
     keys = ["ssl.key.password", "plugin.login", "rsm.config.storage.aws.secret.access.key", "rsm.config.storage.aws.access.key.id", "sasl.kerberos.kinit.cmd",
             "config.providers.file.param.pin", SECRET]

@@ -4,6 +4,7 @@ Each test has its own network, so localhost:9092 is never a node of the develope
 """
 
 import json
+import re
 import shlex
 import subprocess
 import time
@@ -14,8 +15,10 @@ from confluent_kafka import Producer
 
 from tests.harness import namespaces
 from tests.harness.cleanup import kill_at_end
-from tests.harness.programs import KRAFTIG, run
+from tests.harness.dev import dev_cluster
+from tests.harness.programs import KRAFTIG, ROOT, run
 from tests.harness.waiting import LIMIT_S, until
+from tests.manual.references import anchors
 
 pytestmark = pytest.mark.skipif(not namespaces.are_permitted(), reason="needs a network namespace")
 
@@ -135,9 +138,10 @@ def test_partitions_are_merged_and_followed(quickstart: str, tmp_path: Path) -> 
     producer.produce("t", b"open", partition=3)
     producer.flush()
     output = start(f"consume t --last 1 --follow -c {config}", tmp_path / "output")
-    until("the last record is printed", lambda: output.read_text() == "3\n")
+    ignored = "Warning: Ignoring group.id=g: this call joins no group.\n"
+    until("the last record is printed", lambda: output.read_text() == ignored + "3\n")
     producer.commit_transaction()
-    until("the new record is printed", lambda: output.read_text() == "3\nopen\n")
+    until("the new record is printed", lambda: output.read_text() == ignored + "3\nopen\n")
     assert kraftig("consume t -p 3") == "open\n"
     assert kraftig("consumer-groups --list") == ""
 
@@ -180,24 +184,36 @@ def test_consume_ends_without_its_broker(tmp_path: Path) -> None:
     assert process.returncode == 1 and b"within default.api.timeout.ms 10000" in message
 
 
-def test_a_file_for_another_cluster_has_no_default(quickstart: str, tmp_path: Path) -> None:
-    config = tmp_path / "config"
-    config.write_text("bootstrap.servers=127.0.0.2:21001\n")
-    for call in ("produce t -c", "console-producer --topic t --producer.config",
-                 "topics --create --topic t -c", "cluster cluster-id --config"):
-        result = run(KRAFTIG, *call.split(), config, stdin="x", ok=False)
-        assert result.returncode and "ignores that key" in result.stdout + result.stderr, call
-    assert kraftig(f"topics --list -b localhost:9092 -c {config}").split() == []
-    config.write_text("bootstrap.servers=localhost:9092\n")
-    kraftig(f"produce t -c {config}", "x")
-
-
-def test_calls_of_release_0_1_keep_their_default(quickstart: str, tmp_path: Path) -> None:
-    config = tmp_path / "config"
-    config.write_text("bootstrap.servers=127.0.0.2:21001\n")
-    kraftig("produce t", "x")
+def test_the_file_of_a_client_names_the_cluster(quickstart: str, tmp_path: Path) -> None:
+    named, config = dev_cluster(2, topics=["t"]), tmp_path / "config"
+    config.write_text(f"bootstrap.servers = {named.bootstrap_servers},\n")
+    kraftig("produce t", "local")
+    for call in ("produce t -c", "console-producer --topic t --producer.config"):
+        kraftig(f"{call} {config}", "named")
+    kraftig(f"console-producer --topic t --command-property bootstrap.servers={named.bootstrap_servers}", "named")
+    assert kraftig(f"consume t -c {config}").split() == ["named"] * 3
+    for call in ("cluster cluster-id --config {}", f"status --timeout-ms {LIMIT_S * 1000} -c {{}}", "metadata-quorum -c {} describe --status"):
+        assert named.cluster_id in kraftig(call.format(config)), call
+    assert named.cluster_id in kraftig("cluster cluster-id -c /dev/stdin", config.read_text())
+    assert named.cluster_id in run(KRAFTIG, "cluster", "cluster-id", env={"KRAFTIG_COMMAND_CONFIG": str(config)}).stdout
     kraftig(f"cluster replicate --topic t --replication-factor 1 --execute -c {config}")
-    assert "is healthy" in kraftig(f"status -c {config} --timeout-ms {LIMIT_S * 1000}")
+    assert "ReplicationFactor: 1" in kraftig(f"topics --describe --topic t -c {config}")
+
+    assert kraftig(f"consume t -b localhost:9092 -c {config}") == "local\n"
+    by_variable = run(KRAFTIG, "consume", "t", "-c", config, env={"KRAFTIG_BOOTSTRAP_SERVER": "localhost:9092"})
+    assert by_variable.stdout == "local\n" and "Ignoring bootstrap.servers" in by_variable.stderr
+    kraftig(f"topics --delete --topic t -c {config}")
+    assert kraftig("consume t") == "local\n"
+    config.write_text("bootstrap.servers=other\n")
+    assert "Add the port, as in other:9092" in error(f"status -c {config}")
+    config.write_text("bootstrap.controllers=other:9093\n")
+    assert "Ignoring bootstrap.controllers" in run(KRAFTIG, "consume", "t", "-c", config).stderr
+
+
+def test_calls_of_release_0_1_keep_their_default(quickstart: str) -> None:
+    kraftig("produce t", "x")
+    kraftig("cluster replicate --topic t --replication-factor 1 --execute")
+    assert "is healthy" in kraftig(f"status --timeout-ms {LIMIT_S * 1000}")
 
 
 def test_joined_flags_replace_variables(quickstart: str) -> None:
@@ -239,3 +255,25 @@ def test_invalid_flags_name_their_rule() -> None:
         assert "for example 10m" in error(f"consume t --since {age}")
     assert "NAME=VALUE" in error("produce t -H h")
     assert "at least one character" in error("produce t -K ''")
+    assert "--last N" in error("consume t -o -5")
+
+
+def test_the_flags_of_other_tools_lead_to_ours() -> None:
+    for call, advice in {
+        "consume -t t": "without a flag", "consume t --from-beginning": "Omit it", "consume t --max-messages 3": "--count",
+        "consume t -g g": "console-consumer", "consume t -f %k": "--json", "consume t -J": "--json", "consume t u": "--include",
+        "consume t --isolation-level=read_committed": "--committed", "consume t -X a=b": "-c FILE", "consume t -c 10 -b :1": "--count",
+        "consume t --folow": "--follow", "produce t -l f": "< FILE", "produce t f": "--file", "produce t -z gzip": "compression.type",
+        "produce t --sync": "console-producer", "version": "kraftig --version", "topics list": "Did you mean --list?",
+        "status -b localhost": "localhost:9092",
+    }.items():
+        assert advice in error(call), call
+
+
+def test_the_remedies_are_in_the_program() -> None:
+    assert "kraftig troubleshoot no-broker-responds\n" in run(KRAFTIG, "status", ok=False).stdout
+    page = (ROOT / "docs/troubleshooting.md").read_text()
+    assert set(kraftig("troubleshoot").split()) == anchors("\n".join(re.findall(r"^## .*", page, re.M)))
+    text = kraftig("troubleshoot docs/troubleshooting.md#logins-fail")
+    assert f"## {text}\n## " in page and text.startswith("Logins fail\n")
+    assert "is no section" in error("troubleshoot logins")

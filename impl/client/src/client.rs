@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use kraftig_connection::{BoxFuture, ClientError, ClientOptions, Connection, HostPort};
 use kraftig_host::sync::lock;
 use kraftig_spec::collect::CollectTree as _;
@@ -11,7 +13,7 @@ use kraftig_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use kraftig_wire::messages::describe_cluster_response::DescribeClusterResponse;
 use kraftig_wire::messages::find_coordinator_request::FindCoordinatorRequest;
 use kraftig_wire::{ErrorCode, Request, Str};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::attempts::Attempts;
 use crate::delays::{self, REPORT_AFTER};
@@ -23,6 +25,8 @@ use crate::{Error, Options, check, listener};
 const DELAYED_APIS: [i16; 4] = [1, 11, 14, 78];
 /// The time after which a missing response of these APIs is reported.
 const REPORT_DELAYED_AFTER: Duration = Duration::from_secs(10);
+/// The time after which the next address is tried beside one that has not responded (RFC 8305).
+const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(250);
 
 /// The addresses that a client contacts first.
 #[derive(Clone, Debug)]
@@ -283,7 +287,8 @@ impl Client {
         })
     }
 
-    /// Returns an open connection, or connects to the first node that accepts a connection.
+    /// Returns an open connection, or connects to the first node that accepts a connection. A
+    /// frozen node does not delay the others.
     async fn any(&self, attempts: &Attempts<'_>) -> Result<Peer, Error> {
         let mut addresses = self.bootstrap.addresses().to_vec();
         {
@@ -295,23 +300,35 @@ impl Client {
             let others = known.nodes.values().filter(|node| !addresses.contains(node));
             addresses.extend(others.cloned().collect::<Vec<_>>());
         }
-        let mut failures = Vec::new();
-        for (index, address) in addresses.iter().enumerate() {
-            match self.connect(address, attempts).await {
-                Err(Error::Unreachable(failure)) => failures.extend(failure),
-                Ok(peer) if self.is_wrong_kind(&peer) && index + 1 < addresses.len() => {
-                    self.known().remove(address);
+        let (mut untried, mut pending) = (addresses.iter(), FuturesUnordered::new());
+        let (mut failures, mut controller) = (Vec::new(), None);
+        loop {
+            pending.extend(untried.next().map(|address| self.connect(address, attempts)));
+            let result = tokio::select! {
+                biased;
+                result = pending.next() => result,
+                () = sleep(NEXT_ADDRESS_AFTER), if untried.len() > 0 => continue,
+            };
+            match result {
+                Some(Err(Error::Unreachable(failure))) => failures.extend(failure),
+                Some(Ok(peer)) if self.is_wrong_kind(&peer) => {
+                    self.known().remove(&peer.address);
+                    controller = Some(peer);
                 }
-                result => {
-                    for (address, why) in &failures {
-                        if !may_connect_later(why) {
-                            delays::report_unreachable(address, why, false, "Skipping it.");
-                        }
+                Some(result) => {
+                    for (address, why) in failures.iter().filter(|it| !may_connect_later(&it.1)) {
+                        delays::report_unreachable(address, why, false, "Skipping it.");
                     }
                     return result;
                 }
+                None => break,
             }
         }
+        // The request then fails with the advice for a controller's port.
+        if let Some(peer) = controller.filter(|peer| addresses.last() == Some(&peer.address)) {
+            return Ok(peer);
+        }
+        failures.sort_by_key(|(failed, _)| addresses.iter().position(|it| it == failed));
         Err(Error::Unreachable(failures))
     }
 
@@ -427,6 +444,12 @@ impl Client {
     pub(crate) fn learn_nodes<'a>(&self, nodes: impl Iterator<Item = (i32, &'a str, i32)>) {
         self.known().nodes =
             nodes.map(|(id, host, port)| (id, host_port(host, port))).collect_tree();
+    }
+
+    /// Adopts the addresses of the nodes from another client of the same cluster.
+    pub(crate) fn learn_from(&self, other: &Self) {
+        let nodes = other.known().nodes.clone();
+        self.known().nodes = nodes;
     }
 
     fn forget_coordinator(&self, to: To<'_>) {

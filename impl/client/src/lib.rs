@@ -49,7 +49,7 @@ pub use client::{Bootstrap, Client, To};
 pub use consumer::{
     Acknowledged, Acknowledgement, Closed, Consumer, ConsumerOptions, Event, Fetched,
     GroupMetadata, GroupOptions, GroupProtocol, ShareConsumer, ShareConsumerOptions, ShareEvent,
-    Source, Start,
+    Source, Start, Uncommitted,
 };
 pub use delays::report_delays;
 pub use duration::parse_duration;

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::future::join_all;
 use kraftig_spec::collect::CollectTree as _;
 use kraftig_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 use kraftig_wire::messages::metadata_response::MetadataResponse;
@@ -50,9 +51,11 @@ impl Client {
                     }
                 }
             }
-            for (leader, partitions) in by_leader {
-                let response =
-                    self.attempt(To::Node(leader), &request(&partitions), &attempts).await;
+            // One after the other, a frozen leader would use up the time of the later ones.
+            let requests: Vec<_> = by_leader.iter().map(|(id, it)| (*id, request(it))).collect();
+            let sent = requests.iter().map(|(id, it)| self.attempt(To::Node(*id), it, &attempts));
+            let responses = join_all(sent.collect::<Vec<_>>()).await;
+            for (partitions, response) in by_leader.into_values().zip(responses) {
                 let missing = match &response {
                     Ok(_) => response_error(ErrorCode::UNKNOWN_SERVER_ERROR),
                     Err(error) => error.clone(),
@@ -62,8 +65,8 @@ impl Client {
             }
             let error = |partition: &Partition| all.get(partition)?.as_ref().err();
             pending.retain(|partition| error(partition).is_some_and(may_pass));
-            let first = pending.first().and_then(error);
-            if first.is_some() && !attempts.next(first).await {
+            let first = pending.first().and_then(|it| Some(with_name(it, error(it)?)));
+            if first.is_some() && !attempts.next(first.as_ref()).await {
                 break;
             }
         }
@@ -74,6 +77,12 @@ impl Client {
 /// A broker also reports a storage error while a disk is only slow. Kafka's clients retry it too.
 fn may_pass(error: &Error) -> bool {
     error.is_transient() || error.code() == Some(ErrorCode::KAFKA_STORAGE_ERROR)
+}
+
+/// Adds the name of the partition to an error that has no address.
+fn with_name((topic, index): &Partition, error: &Error) -> Error {
+    let message = Some(format!("{topic}-{index}: {error}").into());
+    error.code().map_or_else(|| error.clone(), |code| Error::Response { code, message })
 }
 
 fn metadata_of(topics: BTreeSet<&Str>) -> MetadataRequest {

@@ -1,7 +1,7 @@
 """Temporary Kafka clusters for tests, whose nodes can be killed, paused and restarted.
 
     with kraftig.Cluster(brokers=3, topics={"orders": 6}) as cluster:
-        producer = Producer({"bootstrap.servers": cluster.bootstrap_servers})
+        producer = Producer(cluster.client)
         cluster.kill(2)
 
 pytest gets the fixtures `kraftig_broker` and `kraftig_cluster`.

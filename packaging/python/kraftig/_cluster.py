@@ -23,6 +23,10 @@ class Node:
     pid: int | None
 
 
+def _assignments(settings: Mapping[str, str | float | bool]) -> list[str]:
+    return [f"{name}={str(value).lower() if isinstance(value, bool) else value}" for name, value in settings.items()]
+
+
 class Cluster:
     """A cluster on 127.0.0.1, which runs until it is closed or this process ends.
 
@@ -37,6 +41,9 @@ class Cluster:
         controllers: int = 1,
         topics: Mapping[str, int] | Iterable[str] = (),
         settings: Mapping[str, str | float | bool] | None = None,
+        topic_settings: Mapping[str, Mapping[str, str | float | bool]] | None = None,
+        tls: bool = False,
+        sasl: bool | str = False,
         port: int | None = None,
         console: bool | str = False,
         log_level: str | None = None,
@@ -47,6 +54,9 @@ class Cluster:
         Args:
             topics: The number of partitions by name, or strings `NAME[:PARTITIONS[:REPLICAS]]`.
             settings: Settings of server.properties, for all nodes.
+            topic_settings: The settings of some of the topics, by their names.
+            tls: Whether clients need TLS.
+            sasl: Whether clients log in, or their mechanism. By default, that is SCRAM-SHA-512.
             port: The port of broker 1; further brokers get the next ones. By default, free ports.
             console: Whether to serve the web console, or its `HOST:PORT`.
             log_level: The level of the log on standard error. By default, `warn`.
@@ -58,17 +68,22 @@ class Cluster:
             topics = [f"{name}:{partitions}" for name, partitions in topics.items()]
         flags = [f"--brokers={brokers}", f"--controllers={controllers}"]
         flags += [f"--topic={topic}" for topic in topics]
-        for name, value in (settings or {}).items():
-            text = str(value).lower() if isinstance(value, bool) else value
-            flags.append(f"--override={name}={text}")
-        if port is not None:
-            flags.append(f"--port={port}")
+        flags += [f"--override={setting}" for setting in _assignments(settings or {})]
+        for topic, own in (topic_settings or {}).items():
+            flags += [f"--topic-config={topic}:{setting}" for setting in _assignments(own)]
+        if tls:
+            flags.append("--tls")
+        if sasl:
+            flags.append("--sasl" if sasl is True else f"--sasl={sasl}")
         if console:
             flags.append("--console" if console is True else f"--console={console}")
         if log_level:
             flags.append(f"--log-level={log_level}")
+        self._program, self._flags = program or find_program(), flags
+        self._start(port)
 
-        self._process = Process(program or find_program(), flags)
+    def _start(self, port: int | None) -> None:
+        self._process = Process(self._program, self._flags + ([] if port is None else [f"--port={port}"]))
         first = self._process.first_line()
         self.bootstrap_servers: str = first["bootstrap_servers"]
         self.bootstrap_controllers: str = first["bootstrap_controllers"]
@@ -76,11 +91,21 @@ class Cluster:
         self.directory: Path = Path(first["directory"])
         self.pid: int = first["pid"]
         self.console: str | None = first.get("console")
+        # The program of an earlier release, from the variable KRAFTIG, lacks these fields.
+        self.client: dict[str, str] = first.get("client", {"bootstrap.servers": self.bootstrap_servers})
+        self.client_file: Path | None = Path(first["client_file"]) if "client_file" in first else None
+        self.kcat_file: Path | None = Path(first["kcat_file"]) if "kcat_file" in first else None
 
     def __enter__(self) -> Cluster:
         return self
 
     def __exit__(self, *_: object) -> None:
+        self.close()
+
+    async def __aenter__(self) -> Cluster:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
         self.close()
 
     def __repr__(self) -> str:
@@ -125,6 +150,21 @@ class Cluster:
             it["id"]: Node(it["id"], it["role"], it["address"], Path(it["directory"]), it["state"], it["pid"])
             for it in self._process.request("status")["nodes"]
         }
+
+    def _recover(self) -> None:
+        """Lets all nodes run again. A cluster that has ended is replaced, at the same address."""
+        try:
+            nodes = self.nodes()
+        except Error:
+            self.close()
+            self._start(int(self.bootstrap_servers.split(",")[0].rpartition(":")[2]))
+            return
+        # Controllers have the higher ids, and a broker needs them to start.
+        absent = [node for node in reversed(nodes.values()) if node.state != "running"]
+        for node in absent:
+            (self.resume if node.state == "paused" else self.restart)(node.id)
+        if absent:
+            self.wait()
 
     def _send(self, command: str, node: int) -> None:
         if not isinstance(node, int):

@@ -32,13 +32,28 @@ pub struct Fetched {
     pub next_offset: i64,
     /// The offset of the first record that is not consumed yet. The batch may start with others.
     first_offset: i64,
-    /// `None` if the consumer does not return the records: markers, and aborted transactions.
+    /// `None` for the markers of transactions.
     records: Option<Records>,
+    transaction: Option<Uncommitted>,
     /// Is set if a share consumer has acquired the records. The batch may then end with others.
     delivery_count: Option<i16>,
 }
 
+/// The transaction of records that are not known to be committed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Uncommitted {
+    /// It was aborted. See [`Consumer::include_aborted`](super::Consumer::include_aborted).
+    Aborted,
+    /// It may be open, committed or aborted. With `read_uncommitted`, a leader does not say which.
+    Unknown,
+}
+
 impl Fetched {
+    /// Returns `None` if the records are committed, or part of no transaction.
+    pub fn uncommitted(&self) -> Option<Uncommitted> {
+        self.transaction
+    }
+
     /// Iterates over the records.
     pub fn records(&self) -> impl Iterator<Item = Result<Record<'_>, BatchError>> {
         let records = self.records.iter().flatten();
@@ -65,8 +80,9 @@ impl Fetched {
         self.first_offset
     }
 
-    pub(super) fn is_visible(&self) -> bool {
+    pub(super) fn is_visible(&self, includes_aborted: bool) -> bool {
         self.records.is_some()
+            && (includes_aborted || self.transaction != Some(Uncommitted::Aborted))
     }
 }
 
@@ -149,10 +165,13 @@ fn read(
             Ok(None) => return Ok(fetched),
             Err(why) => break why,
         };
-        next.records.take_if(|records| {
-            options.read_committed && aborted.contain(batch.header(), records)
-                || batch.header().is_control()
-        });
+        next.transaction = match &next.records {
+            Some(records) if options.read_committed => {
+                aborted.contain(batch.header(), records).then_some(Uncommitted::Aborted)
+            }
+            _ => batch.header().is_transactional().then_some(Uncommitted::Unknown),
+        };
+        next.records.take_if(|_| batch.header().is_control());
         // The first batch may start before the requested offset.
         (next.first_offset, next.next_offset) = (offset, next.next_offset.max(offset));
         offset = next.next_offset;
@@ -186,6 +205,7 @@ pub(super) fn decode(
         next_offset: header.next_offset(),
         first_offset: 0,
         records: Some(batch.records(limit).map_err(|error| error.to_string())?),
+        transaction: None,
         delivery_count: None,
     };
     Ok(Some((batch, fetched)))
@@ -294,7 +314,8 @@ mod tests {
             let partition = (Str::from_static("t"), 0);
             let options = ConsumerOptions { read_committed, ..ConsumerOptions::default() };
             let fetched = read(data, &partition, first_offset, &options, 1000).unwrap();
-            let values = fetched.iter().flat_map(Fetched::records);
+            let values =
+                fetched.iter().filter(|it| it.is_visible(false)).flat_map(Fetched::records);
             let values: Vec<_> = values.map(|it| it.unwrap().value.unwrap()).collect();
             let expected: Vec<_> = expected.iter().map(|value| value.as_bytes()).collect();
             assert_eq!((values, fetched.last().unwrap().next_offset), (expected, 7));

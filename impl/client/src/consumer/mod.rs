@@ -27,7 +27,7 @@ use tokio::time::{sleep_until, timeout};
 
 use crate::{Bootstrap, Client, Error, InvalidOption, Options, Partition, Properties};
 use commits::Commits;
-pub use fetch::Fetched;
+pub use fetch::{Fetched, Uncommitted};
 pub use group::GroupMetadata;
 use group::{Change, Group};
 pub use metadata::Source;
@@ -72,6 +72,7 @@ pub struct Consumer {
     change: Option<Change>,
     commits: Commits,
     stall: Stall,
+    includes_aborted: bool,
     on_warning: Option<fn(&str)>,
 }
 
@@ -137,6 +138,7 @@ impl Consumer {
             group,
             change: None,
             stall: Stall::new(),
+            includes_aborted: false,
             on_warning: None,
         }
     }
@@ -145,6 +147,12 @@ impl Consumer {
     /// cannot read a partition.
     pub fn on_warning(&mut self, on_warning: fn(&str)) {
         self.on_warning = Some(on_warning);
+    }
+
+    /// With `read_committed`, also returns the records of aborted transactions.
+    /// [`Fetched::uncommitted`] marks them.
+    pub fn include_aborted(&mut self) {
+        self.includes_aborted = true;
     }
 
     /// Returns the next event, or `None` after the timeout. The call can be cancelled without loss.
@@ -158,7 +166,8 @@ impl Consumer {
     /// Returns whether the next call of [`Consumer::poll`] returns without waiting. Otherwise it
     /// may commit the positions, so the application must have completed all records by then.
     pub fn is_ready(&self) -> bool {
-        self.events.iter().any(|event| !matches!(event, Event::Records(it) if !it.is_visible()))
+        let is_hidden = |it: &Fetched| !it.is_visible(self.includes_aborted);
+        self.events.iter().any(|event| !matches!(event, Event::Records(it) if is_hidden(it)))
     }
 
     /// Sets the position in a partition of this consumer.
@@ -205,7 +214,7 @@ impl Consumer {
             {
                 position.returned = fetched.next_offset;
             }
-            if fetched.is_visible() {
+            if fetched.is_visible(self.includes_aborted) {
                 return Some(event);
             }
         }

@@ -104,6 +104,8 @@ impl Consumer {
         match reply {
             Reply::Topics(Ok(topics)) => {
                 self.report_missing(&topics);
+                // Otherwise a leader would seem overdue while another broker delays its address.
+                self.fetching_client.learn_from(&self.client);
                 if let Some(group) = &self.group
                     && self.metadata.has_other_partitions_than(&topics)
                 {

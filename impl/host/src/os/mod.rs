@@ -29,7 +29,10 @@ use portable as native;
 
 pub use memory::{anonymous_memory, memory_limit};
 pub(crate) use portable::set_buffer_size;
-pub use portable::{end_on_signals_as_first_process, is_signal_ignored, mark_signals_handled};
+pub use portable::{
+    end_on_signals_as_first_process, is_from_terminal, is_signal_ignored, mark_signals_handled,
+    note_senders_of,
+};
 
 /// The environment variable that selects the portable functions if it is `1`.
 pub const PORTABLE_VARIABLE: &str = "KRAFTIG_PORTABLE";

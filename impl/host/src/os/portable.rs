@@ -204,6 +204,32 @@ pub fn mark_signals_handled() {
     ARE_SIGNALS_HANDLED.store(true, Ordering::Relaxed);
 }
 
+/// Whether a process has sent the last SIGINT or SIGQUIT.
+static HAS_SENDER: AtomicBool = AtomicBool::new(false);
+
+/// Prepares [`is_from_terminal`] for SIGINT or SIGQUIT. Tokio's handler for this signal must be
+/// installed afterwards; it calls the one that it has replaced.
+#[allow(unsafe_code, reason = "rustix lacks this call")]
+pub fn note_senders_of(number: i32) {
+    extern "C" fn note(_: i32, info: *mut libc::siginfo_t, _: *mut libc::c_void) {
+        // SAFETY: with `SA_SIGINFO`, the system passes a valid description of the signal.
+        HAS_SENDER.store(unsafe { (*info).si_pid() } != 0, Ordering::SeqCst);
+    }
+    // SAFETY: zeros are a valid action, and the handler only writes an atomic variable.
+    unsafe {
+        let mut action = MaybeUninit::<libc::sigaction>::zeroed().assume_init();
+        action.sa_sigaction = note as *const () as libc::sighandler_t;
+        action.sa_flags = libc::SA_SIGINFO | libc::SA_RESTART;
+        libc::sigaction(number, &raw const action, std::ptr::null_mut());
+    }
+}
+
+/// Returns whether the last signal of [`note_senders_of`] was typed at the terminal. All processes
+/// of the foreground group have then received it.
+pub fn is_from_terminal() -> bool {
+    !HAS_SENDER.load(Ordering::SeqCst)
+}
+
 pub(super) fn continue_when_parent_ends() {}
 
 pub(super) fn start_write_back(_: &File, _: Range<u64>) {}

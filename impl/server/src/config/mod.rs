@@ -58,7 +58,7 @@ pub use security::{
     security_key,
 };
 pub use share::{ShareConfig, ShareStateConfig};
-pub use sources::{read, read_client, resolve};
+pub use sources::{read, read_client, read_file, resolve};
 pub use streams::StreamsConfig;
 pub use tiering::TieringConfig;
 pub use transactions::TransactionsConfig;

@@ -34,7 +34,8 @@ pub fn read_client(
     Ok(properties)
 }
 
-fn read_file(path: &Path, warnings: &mut Vec<String>) -> Result<Properties, LoadError> {
+/// Reads a file, without resolving its variables.
+pub fn read_file(path: &Path, warnings: &mut Vec<String>) -> Result<Properties, LoadError> {
     let bytes =
         std::fs::read(path).map_err(|source| LoadError::Io { path: path.to_owned(), source })?;
     let properties = parse_file(&bytes).map_err(|source| {

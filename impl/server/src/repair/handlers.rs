@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use kraftig_wire::messages::describe_damage_request::DescribeDamageRequest;
 use kraftig_wire::messages::describe_damage_response::{
-    DamagedPartition, DescribeDamageResponse, DirectoryScrub, GivenUpRecords, OffsetRange,
-    SetAsideRecords,
+    DamagedPartition, DescribeDamageResponse, DirectoryScrub, DroppedRecords, GivenUpRecords,
+    OffsetRange, SetAsideRecords,
 };
 use kraftig_wire::messages::give_up_records_request::GiveUpRecordsRequest;
 use kraftig_wire::messages::give_up_records_response::GiveUpRecordsResponse;
@@ -18,7 +18,7 @@ use kraftig_wire::messages::start_scrub_response::StartScrubResponse;
 use kraftig_wire::{ErrorCode, Str};
 
 use super::{blocking, offsets_text};
-use crate::storage::{Partition, ReplicaManager, TopicRef, now_ms};
+use crate::storage::{Dropped, Partition, ReplicaManager, TopicRef, now_ms};
 
 /// Handles `DescribeDamage`.
 pub(crate) fn describe_damage(
@@ -52,11 +52,21 @@ pub(crate) fn describe_damage(
         scrubs: replicas.scrub.tours().into_iter().map(scrub).collect(),
         rebuilt_files: count(&counters.rebuilt_files),
         given_up: losses(replicas, limit),
+        dropped: replicas.dropped().iter().take(limit).map(dropped).collect(),
         is_scrubbing: requested.is_some_and(|it| it.is_running),
         scrub_bytes: requested.map_or(-1, |it| signed(it.total_bytes)),
         scrubbed_bytes: requested.map_or(0, |it| signed(it.verified_bytes)),
         unverified_replicas: requested.map_or(0, |it| it.unverified_replicas),
         ..DescribeDamageResponse::default()
+    }
+}
+
+fn dropped(records: &Dropped) -> DroppedRecords {
+    DroppedRecords {
+        topic_name: Str::from(&*records.topic),
+        partition_index: records.index,
+        start_offset: records.start,
+        end_offset: records.end.unwrap_or(-1),
     }
 }
 

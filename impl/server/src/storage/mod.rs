@@ -23,7 +23,7 @@ pub(crate) use partition::{
     Readable, ReplicaFetch, SessionLink, Source, Taken, Visible, Waiter, Wanted, flush,
 };
 pub(crate) use shared::{
-    COUNTS, Count, Download, Key, MAX_WINDOW_BYTES, Prefix, RemoteJob, RemotePartition,
+    COUNTS, Count, Download, Dropped, Key, MAX_WINDOW_BYTES, Prefix, RemoteJob, RemotePartition,
     RemoteReads, Search, Window,
 };
 

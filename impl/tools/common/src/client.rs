@@ -1,18 +1,20 @@
 //! The nodes that a tool contacts.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::pin::{Pin, pin};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use clap::Args;
 use kraftig_client::{Client, Error, Options, To, check};
+use kraftig_host::sync::lock;
 use kraftig_server::config::{self, HostPort, Properties};
 use kraftig_wire::{Request, Str};
 use tokio::runtime::Builder;
 use tracing::Level;
 
-use crate::environment::check_configured_addresses;
 use crate::logging;
 use crate::output::{Failure, fail};
 
@@ -49,7 +51,7 @@ pub fn client(
 
 /// Makes all clients write to standard error why they wait.
 pub fn report_delays() {
-    kraftig_client::report_delays(|why| logging::write(Level::WARN, &format!("Warning: {why}")));
+    kraftig_client::report_delays(logging::warn);
 }
 
 /// The nodes to contact.
@@ -76,7 +78,10 @@ pub fn address(text: &str) -> Result<HostPort, String> {
     // The last colon is the separator, so IPv6 addresses need no brackets.
     let parts = rest.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?)));
     let wrong = || format!("{text} is not HOST:PORT");
-    let (host, port) = parts.ok_or_else(wrong)?;
+    let (host, port) = parts.ok_or_else(|| match rest {
+        host if host.is_empty() || host.contains(':') => wrong(),
+        host => format!("{}. Add the port, as in {host}:9092", wrong()),
+    })?;
     let host = host.strip_prefix('[').unwrap_or(host);
     let host = host.strip_suffix(']').unwrap_or(host);
     if host.contains(|c: char| c.is_whitespace() || "/;\"'".contains(c)) {
@@ -103,15 +108,7 @@ pub fn client_config(
     file: Option<&Path>,
     overrides: &[(String, String)],
 ) -> Result<Properties, Failure> {
-    if let Some(file) = file.filter(|file| !file.exists()) {
-        return fail(format!("Properties file {} does not exist.", file.display()));
-    }
-    let mut warnings = Vec::new();
-    let mut properties = config::read_client(file, overrides, &mut warnings)?;
-    if let Some(addresses) = properties.get_mut("bootstrap.servers") {
-        *addresses = tidy_list(addresses);
-        check_configured_addresses(addresses).map_err(Failure)?;
-    }
+    let (properties, mut warnings) = read_config(file, overrides)?;
     let url = "sasl.oauthbearer.token.endpoint.url";
     if properties.get(url).is_some_and(|url| url.trim().starts_with("http:")) {
         warnings.push(format!("{url} has no TLS, so the secret and the token are not encrypted"));
@@ -120,6 +117,37 @@ pub fn client_config(
         logging::write(Level::WARN, &warning);
     }
     Ok(properties)
+}
+
+/// Like [`client_config`], but returns the warnings instead of writing them.
+pub fn read_config(
+    file: Option<&Path>,
+    overrides: &[(String, String)],
+) -> Result<WithWarnings, Failure> {
+    let (in_file, mut warnings) = file.map(read_once).transpose()?.unwrap_or_default();
+    let all: Vec<_> = in_file.into_iter().chain(overrides.iter().cloned()).collect();
+    let mut properties = config::read_client(None, &all, &mut warnings)?;
+    if let Some(addresses) = properties.get_mut("bootstrap.servers") {
+        *addresses = tidy_list(addresses);
+    }
+    Ok((properties, warnings))
+}
+
+type WithWarnings = (Properties, Vec<String>);
+
+/// The file may be a pipe, and is needed both for the address and for the client.
+fn read_once(file: &Path) -> Result<WithWarnings, Failure> {
+    static FILES: Mutex<BTreeMap<PathBuf, Result<WithWarnings, String>>> =
+        Mutex::new(BTreeMap::new());
+    if !file.exists() {
+        return fail(format!("Properties file {} does not exist.", file.display()));
+    }
+    let read = || {
+        let mut warnings = Vec::new();
+        let properties = config::read_file(file, &mut warnings).map_err(|why| why.to_string())?;
+        Ok((properties, warnings))
+    };
+    lock(&FILES).entry(file.to_owned()).or_insert_with(read).clone().map_err(Failure)
 }
 
 impl Bootstrap {

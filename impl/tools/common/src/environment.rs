@@ -5,7 +5,6 @@ use std::env;
 use std::ffi::{OsStr, OsString};
 use std::net::{TcpStream, ToSocketAddrs as _};
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use crate::client::{address, tidy_list};
@@ -18,26 +17,6 @@ pub const COMMAND_CONFIG: &str = "KRAFTIG_COMMAND_CONFIG";
 pub const DEFAULT_ADDRESS: &str = "localhost:9092";
 /// Timeout for a connection to [`DEFAULT_ADDRESS`].
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
-
-static USES_DEFAULT_ADDRESS: AtomicBool = AtomicBool::new(false);
-
-/// Records that this call has no address but [`DEFAULT_ADDRESS`].
-pub fn use_default_address() {
-    USES_DEFAULT_ADDRESS.store(true, Ordering::Relaxed);
-}
-
-/// Fails if the default address would get the records and credentials for the cluster of
-/// `bootstrap.servers`. As in Kafka, the tools do not take their address from that key.
-pub(crate) fn check_configured_addresses(list: &str) -> Result<(), String> {
-    let is_default = |it| ["", DEFAULT_ADDRESS, "127.0.0.1:9092"].contains(&it);
-    if !USES_DEFAULT_ADDRESS.load(Ordering::Relaxed) || list.split(',').any(is_default) {
-        return Ok(());
-    }
-    Err(format!(
-        "bootstrap.servers is {list:?}, but this tool ignores that key and would contact \
-         {DEFAULT_ADDRESS}. Name the cluster with --bootstrap-server or {BOOTSTRAP_SERVER}."
-    ))
-}
 
 /// Returns whether the program is called as one of Kafka's scripts, which have no default address.
 pub fn is_script() -> bool {

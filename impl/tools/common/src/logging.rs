@@ -170,6 +170,11 @@ pub fn write(level: Level, message: &str) {
     let _ = writeln!(io::stderr(), "{text}");
 }
 
+/// Writes the warning of a tool.
+pub fn warn(text: &str) {
+    write(Level::WARN, &format!("Warning: {text}"));
+}
+
 /// Escapes the characters that end a line, control a terminal or reorder text. The escapes are
 /// those of JSON, so a JSON text keeps its meaning.
 pub fn escaped(text: &str) -> String {

@@ -26,6 +26,11 @@ impl Connection {
         Bootstrap::Brokers(self.bootstrap_server.clone())
     }
 
+    /// Returns the value of `--command-config`.
+    pub(crate) fn file(&self) -> Option<&str> {
+        self.command_config.as_deref()?.to_str()
+    }
+
     /// Returns the configuration of the client: the file, and `properties`, which have priority.
     /// `old_file` is the file of a flag that `--command-config` has replaced.
     pub(crate) fn properties(

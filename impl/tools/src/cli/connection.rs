@@ -1,11 +1,21 @@
-//! What the flags for a connection have in common in all commands: `-c`, and the default address.
+//! What the flags for a connection have in common in all commands: `-c`, and the address.
+//!
+//! The first of these names the cluster: the flag `-b`, its variable, `bootstrap.servers` in the
+//! client's settings, and the default address.
+
+use std::path::PathBuf;
 
 use clap::builder::{ArgPredicate, Resettable};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command};
-use kraftig_tools_common::environment::{
-    BOOTSTRAP_SERVER, DEFAULT_ADDRESS, probe_default_address, use_default_address,
-};
+use kraftig_tools_common::client::{address, read_config};
+use kraftig_tools_common::environment::{BOOTSTRAP_SERVER, DEFAULT_ADDRESS, probe_default_address};
+
+/// The flags with a client's file. Other commands have a `config` too, but it is no client's.
+const FILE_FLAGS: [&str; 4] =
+    ["command-config", "admin.config", "consumer.config", "producer.config"];
+/// The flags with single settings of a client.
+const PROPERTY_FLAGS: [&str; 3] = ["command-property", "consumer-property", "producer-property"];
 
 /// Flags with which a command needs no `-b`. The first one that the command has applies.
 const ALTERNATIVES: [&str; 4] = ["bootstrap_controller", "broker_list", "validate_regex", "config"];
@@ -82,31 +92,73 @@ pub(super) fn with_default_address(command: Command) -> Command {
     command.mut_args(|flag| if flag == optional { optional.clone() } else { flag })
 }
 
-/// Refuses a call with the default address if it deletes something, or if no broker is there.
-pub(super) fn check_default_address(
-    mut command: &Command,
-    mut matches: &ArgMatches,
-) -> Result<(), String> {
-    let mut is_default = false;
-    while let Some((name, inner)) = matches.subcommand()
-        && let Some(subcommand) = command.find_subcommand(name)
-    {
-        (command, matches) = (subcommand, inner);
-        let source = address_flag(command).and_then(|it| inner.value_source(it.get_id().as_str()));
-        is_default |= source == Some(ValueSource::DefaultValue);
+/// A parsed command line: its command, and each subcommand of that.
+pub(super) struct Call<'a>(Vec<(&'a Command, &'a ArgMatches)>);
+
+impl<'a> Call<'a> {
+    pub(super) fn new(program: &'a Command, matches: &'a ArgMatches) -> Self {
+        let inner = |(command, matches): &(&'a Command, &'a ArgMatches)| {
+            let (name, inner) = matches.subcommand()?;
+            Some((command.find_subcommand(name)?, inner))
+        };
+        Self(std::iter::successors(Some((program, matches)), inner).skip(1).collect())
     }
-    if !is_default || UNCHECKED_COMMANDS.contains(&command.get_name()) {
-        return Ok(());
+
+    pub(super) fn has_default_address(&self) -> bool {
+        self.0.iter().any(|(command, matches)| {
+            let id = address_flag(command).map(|flag| flag.get_id().as_str());
+            id.and_then(|id| matches.value_source(id)) == Some(ValueSource::DefaultValue)
+        })
     }
-    use_default_address();
-    match deletion(command, matches) {
-        Some(call) => Err(format!(
-            "'{call}' can delete data or settings, so it has no default address. Name the cluster \
-             with --bootstrap-server, such as -b {DEFAULT_ADDRESS}, or set {BOOTSTRAP_SERVER}."
-        )),
-        None if COMMANDS_WITHOUT_PROBE.contains(&command.get_name()) => Ok(()),
-        None => probe_default_address(),
+
+    /// Returns the values of these flags.
+    fn values<T: Clone + Send + Sync + 'static>(&self, flags: &[&str]) -> Vec<T> {
+        let mut values = Vec::new();
+        for (command, matches) in &self.0 {
+            let is_wanted = |it: &&Arg| it.get_long().is_some_and(|long| flags.contains(&long));
+            for flag in command.get_arguments().filter(is_wanted) {
+                let found = matches.try_get_many::<T>(flag.get_id().as_str()).ok().flatten();
+                values.extend(found.into_iter().flatten().cloned());
+            }
+        }
+        values
     }
+
+    /// Returns a setting of the client. If the settings are invalid, the command reports that.
+    pub(super) fn setting(&self, key: &str) -> Option<String> {
+        let is_cluster = self.0.first().is_some_and(|(it, _)| it.get_name() == "cluster");
+        let mut files: Vec<PathBuf> = self.values(&FILE_FLAGS);
+        files.extend(if is_cluster { self.values(&["config"]) } else { Vec::new() });
+        let file = files.first().map(PathBuf::as_path);
+        let (mut properties, _) = read_config(file, &self.values(&PROPERTY_FLAGS)).ok()?;
+        properties.remove(key).filter(|value| !value.trim().is_empty())
+    }
+
+    /// Refuses the default address if the call deletes something, or if no broker is there.
+    pub(super) fn check_default_address(&self) -> Result<(), String> {
+        let Some((command, matches)) = self.0.last() else { return Ok(()) };
+        if UNCHECKED_COMMANDS.contains(&command.get_name()) {
+            return Ok(());
+        }
+        match deletion(command, matches) {
+            Some(call) => Err(format!(
+                "'{call}' can delete data or settings, so it has no default address. Name the \
+                 cluster with --bootstrap-server, such as -b {DEFAULT_ADDRESS}, or set \
+                 {BOOTSTRAP_SERVER}."
+            )),
+            None if COMMANDS_WITHOUT_PROBE.contains(&command.get_name()) => Ok(()),
+            None => probe_default_address(),
+        }
+    }
+}
+
+/// Returns whether two lists of addresses have none in common.
+pub(super) fn are_disjoint(one: &str, other: &str) -> bool {
+    let parsed = |list: &str| {
+        let list = list.replace("localhost:", "127.0.0.1:");
+        list.split(',').filter_map(|it| address(it).ok()).collect::<Vec<_>>()
+    };
+    !parsed(one).iter().any(|it| parsed(other).contains(it))
 }
 
 fn address_flag(command: &Command) -> Option<&Arg> {

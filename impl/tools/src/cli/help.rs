@@ -17,7 +17,15 @@ const GROUPS: [(&str, &[&str]); 10] = [
     ("Running nodes", &["storage", "server", "container", "dev"]),
     (
         "Administering a cluster",
-        &["cluster", "configs", "features", "migration", "broker-api-versions", "client-metrics"],
+        &[
+            "troubleshoot",
+            "cluster",
+            "configs",
+            "features",
+            "migration",
+            "broker-api-versions",
+            "client-metrics",
+        ],
     ),
     ("The metadata quorum", &["metadata-quorum", "quorum", "metadata-shell"]),
     (

@@ -3,24 +3,27 @@
 mod arguments;
 mod completions;
 mod connection;
+mod foreign_flags;
 mod help;
 mod successors;
 mod wrong_call;
 
+use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches as _, Parser, Subcommand};
 use kraftig_record_tools::{console_consumer, console_producer, dump_log};
-use kraftig_tools_common::environment::is_script;
+use kraftig_tools_common::environment::{BOOTSTRAP_SERVER, DEFAULT_ADDRESS, is_script};
 use kraftig_tools_common::logging;
 use kraftig_tools_common::output::{Failure, Output};
 use tracing::Level;
 
 use crate::kafka::{self, features, install_tools, metadata_quorum, names, server, storage};
-use crate::operate::{console, migration, quorum, status};
+use crate::operate::{console, migration, quorum, status, troubleshoot};
 use crate::start::{container, dev, playground, quickstart};
 use arguments::{Translated, environment};
+use connection::Call;
 
 /// An Apache Kafka 4.4 node: broker, controller, or both.
 #[derive(Parser)]
@@ -45,8 +48,8 @@ A node with a configuration of your own, as with Kafka's scripts:
 A topic, with the flags of kafka-topics.sh:
   kraftig topics --create --topic greetings --partitions 3
 
-Tools contact localhost:9092, except to delete something. -b is short for --bootstrap-server, and -c
-for --command-config. Two variables replace these flags:
+Tools contact the cluster of -b (--bootstrap-server), or else bootstrap.servers in the file of -c
+(--command-config), or else localhost:9092, except to delete something. Two variables replace the flags:
   export KRAFTIG_BOOTSTRAP_SERVER=localhost:9092 KRAFTIG_COMMAND_CONFIG=client.properties";
 
 #[derive(Subcommand)]
@@ -69,6 +72,13 @@ Examples:
   kraftig status
   kraftig status -b broker1:9092,broker2:9092 --command-config client.properties --watch")]
     Status(status::Status),
+    /// Print the remedy for a problem, from the manual
+    ///
+    /// `kraftig status` names the section for each problem. Without one, lists the sections.
+    #[command(after_help = "\
+Example:
+  kraftig troubleshoot a-disk-is-full")]
+    Troubleshoot(troubleshoot::Troubleshoot),
     /// Print the contents of log files (kafka-dump-log.sh)
     ///
     /// The output is that of Kafka's tool. Inconsistencies between a file and its log are reported
@@ -140,19 +150,24 @@ Examples:
 Example:
   kraftig playground")]
     Playground(playground::Playground),
-    /// Run a temporary node or cluster for a test, on free ports, until its parent process ends
+    /// Run a temporary node or cluster for a test, on free ports
     ///
-    /// Prints a line of JSON when it is ready: `bootstrap_servers` is the address for clients. The
-    /// data is deleted at the end.
+    /// Prints a line of JSON when it is ready: `bootstrap_servers` is the address for clients. It
+    /// ends with its parent process, and its data is deleted.
     ///
-    /// With --brokers, --controllers or --topic, each node is a process. The cluster then reads
+    /// With a command after --, the cluster runs until that command ends, and the exit status is
+    /// the command's. It gets the address in the variable `KAFKA_BOOTSTRAP_SERVERS`.
+    ///
+    /// With --brokers, --controllers, --topic, --tls or --sasl, each node is a process. Without a command, the cluster then reads
     /// commands from the standard input, unless that is a terminal, and responds to each with a
     /// line of JSON: `kill ID`, `stop ID`, `pause ID`, `resume ID`, `restart ID`, `wait` and
     /// `status`.
     #[command(after_help = "\
 Examples:
   kraftig dev --override num.partitions=3
-  kraftig dev --brokers 3 --topic orders:6")]
+  kraftig dev --brokers 3 --topic orders:6 -- make test
+  kraftig dev --topic users --topic-config users:cleanup.policy=compact
+  kraftig dev --tls --sasl SCRAM-SHA-512 -- kcat -L")]
     Dev(dev::Dev),
     /// Run a node with the environment variables of the image apache/kafka
     ///
@@ -171,6 +186,37 @@ fn refuse(why: &str) -> ! {
     std::process::exit(1)
 }
 
+/// Adds the address in the client's settings to a call that has no other. Returns whether it has.
+/// `of_variable` has the addresses that the call has got from their variable.
+fn find_cluster(
+    call: &Call<'_>,
+    of_variable: Option<&str>,
+    args: &mut Vec<OsString>,
+    warnings: &mut Vec<String>,
+) -> Result<bool, String> {
+    if let Some(used) = of_variable
+        && let Some(servers) = call.setting("bootstrap.servers")
+        && connection::are_disjoint(used, &servers)
+    {
+        warnings.push(format!(
+            "Ignoring bootstrap.servers={servers}, because {BOOTSTRAP_SERVER} is {used}."
+        ));
+    }
+    if !call.has_default_address() {
+        return Ok(false);
+    }
+    if let Some(servers) = call.setting("bootstrap.servers") {
+        return environment::add_configured(args, &servers).map(|()| true);
+    }
+    if let Some(controllers) = call.setting("bootstrap.controllers") {
+        warnings.push(format!(
+            "Ignoring bootstrap.controllers={controllers}, and contacting {DEFAULT_ADDRESS}. Name \
+             controllers with --bootstrap-controller."
+        ));
+    }
+    call.check_default_address().map(|()| false)
+}
+
 impl Cli {
     /// Returns all commands, with the short flag and the default that they share.
     pub(crate) fn definition() -> clap::Command {
@@ -181,11 +227,9 @@ impl Cli {
     /// Parses the command line of this process. Exits if it is invalid.
     pub(crate) fn read() -> Self {
         let args = names::command_line(std::env::args_os());
-        let Translated { args, warnings, requests_version } = arguments::translate(args)
-            .and_then(|mut translated| {
-                environment::add_flags(&mut translated.args).map(|()| translated)
-            })
-            .unwrap_or_else(|why| refuse(&why));
+        let Translated { mut args, mut warnings, requests_version } =
+            arguments::translate(args).unwrap_or_else(|why| refuse(&why));
+        let of_variable = environment::add_flags(&mut args).unwrap_or_else(|why| refuse(&why));
         if requests_version {
             let mut out = Output::new();
             out.line(names::KAFKA_VERSION);
@@ -193,13 +237,16 @@ impl Cli {
         }
         let mut program = help::with_groups(Self::definition());
         let parsed = program.try_get_matches_from_mut(&args).and_then(|mut matches| {
-            connection::check_default_address(&program, &matches)
-                .unwrap_or_else(|why| refuse(&why));
+            let call = Call::new(&program, &matches);
+            let is_changed = find_cluster(&call, of_variable.as_deref(), &mut args, &mut warnings);
+            if is_changed.unwrap_or_else(|why| refuse(&why)) {
+                matches = program.try_get_matches_from_mut(&args)?;
+            }
             Self::from_arg_matches_mut(&mut matches)
         });
         if !parsed.as_ref().is_err_and(|error| error.kind() == ErrorKind::UnknownArgument) {
             for warning in warnings {
-                logging::write(Level::WARN, &format!("Warning: {warning}"));
+                logging::warn(&warning);
             }
         }
         parsed.unwrap_or_else(|error| {
@@ -210,7 +257,9 @@ impl Cli {
                 std::process::exit(1);
             }
             let why = match error.kind() {
-                ErrorKind::UnknownArgument => storage::missing_id(&args),
+                ErrorKind::UnknownArgument => {
+                    storage::missing_id(&args).or_else(|| foreign_flags::advice(&args, &error))
+                }
                 ErrorKind::InvalidSubcommand => {
                     server::missing_start(&args).or_else(|| successors::of_command(&args))
                 }
@@ -244,6 +293,7 @@ impl Cli {
             Command::Storage(command) => command.run(out),
             Command::Server(command) => command.run(out),
             Command::Status(command) => command.run(out),
+            Command::Troubleshoot(command) => command.run(out),
             Command::DumpLog(command) => command.run(out),
             Command::MetadataQuorum(command) => command.run(out),
             Command::Features(command) => command.run(out),

@@ -29,7 +29,8 @@ const FLAGS: [(&[&str], &str, &str); 18] = [
 ];
 
 /// Words that are no commands, and the command line for each.
-const COMMANDS: [(&[&str], &str); 9] = [
+const COMMANDS: [(&[&str], &str); 10] = [
+    (&["version"], "kraftig --version"),
     (&["consumer", "read", "tail"], "kraftig consume TOPIC"),
     (&["producer", "write", "send"], "kraftig produce TOPIC"),
     (&["check", "checker"], "kraftig-check, which is a program of its own"),

@@ -2,7 +2,8 @@
 
 use clap::error::ContextKind;
 
-use super::{arguments, successors};
+use super::successors;
+use crate::common::secrets::may_contain_secret;
 use crate::kafka;
 
 /// Returns the message for a wrong call of a tool: what is wrong, and the example in the tool's
@@ -38,6 +39,6 @@ fn invalid_secret(error: &clap::Error) -> Option<String> {
     let flag = error.get(ContextKind::InvalidArg)?;
     let value = error.get(ContextKind::InvalidValue)?;
     let why = std::error::Error::source(error)?;
-    arguments::may_contain_secret(&format!("{flag} {value}"))
+    may_contain_secret(&format!("{flag} {value}"))
         .then(|| format!("invalid value for '{flag}': {why}"))
 }

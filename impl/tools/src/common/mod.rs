@@ -9,6 +9,7 @@ pub(crate) mod group_admin;
 pub(crate) mod offset_range;
 pub(crate) mod partition_file;
 pub(crate) mod scram;
+pub(crate) mod secrets;
 pub(crate) mod text_file;
 pub(crate) mod throttles;
 pub(crate) mod words;

@@ -11,3 +11,4 @@ pub(crate) mod replicas;
 pub(crate) mod report;
 pub(crate) mod status;
 mod survey;
+pub(crate) mod troubleshoot;

@@ -5,3 +5,4 @@ pub(crate) mod container;
 pub(crate) mod dev;
 pub(crate) mod playground;
 pub(crate) mod quickstart;
+mod secured;

@@ -12,7 +12,7 @@ use kraftig_host::sync::{lock, write_lock};
 use kraftig_mutable::mutable;
 use kraftig_spec::controller::record::{BROKER_RESOURCE, TOPIC_RESOURCE};
 use kraftig_spec::controller::{self, Assignment, Image, Topic};
-use kraftig_spec::types::{DirectoryId, TopicId};
+use kraftig_spec::types::{DirectoryId, NodeId, TopicId};
 
 use super::creation::New;
 use super::found::{FoundIn, mark_spare_duplicates};
@@ -32,6 +32,15 @@ struct Plan<'a> {
     shown_lost: Vec<Arc<Partition>>,
     /// The number of new unused partitions by log directory.
     new_unused: Vec<usize>,
+    /// The partitions that this node leads from now on, although it was not in sync.
+    led_unclean: Vec<(&'a Topic, i32)>,
+}
+
+/// Whether an election has made `id` the leader although it was out of sync. After a crash of all
+/// replicas, one that was in sync also recovers, but it usually lacks nothing.
+fn leads_unclean(before: &controller::Partition, now: &controller::Partition, id: NodeId) -> bool {
+    let was_in_sync = [&before.isr, &before.elr, &before.last_known_elr].map(|it| it.contains(&id));
+    now.recovering && now.leader == Some(id) && now.replicas.len() > 1 && was_in_sync == [false; 3]
 }
 
 /// Whether a replica has to process a change. Most changes are of directories only, and the
@@ -71,7 +80,7 @@ impl ReplicaManager {
         let mut roles = RoleChanges::default();
         self.apply_deletions(&changes, &mut roles, &mut gone);
         let defaults = Arc::new(TopicConfig::of(new, &self.settings, self.node_id, ""));
-        let Plan { mut to_make, to_update, shown_lost, new_unused } =
+        let Plan { mut to_make, to_update, shown_lost, new_unused, led_unclean } =
             self.plan(&changes, new, &defaults, found.as_deref_mut(), &mut roles);
         if is_first {
             self.mark_emptied(&mut to_make);
@@ -113,6 +122,9 @@ impl ReplicaManager {
         // delay the first use of others.
         for (here, config) in configured {
             here.set_config(config);
+        }
+        for (topic, index) in led_unclean {
+            self.note_unclean_leader(topic, index);
         }
         for (here, partition) in to_update {
             here.update_metadata(partition::known(partition, here.config().min_insync_replicas));
@@ -164,6 +176,7 @@ impl ReplicaManager {
         let mut to_make = Vec::new();
         let mut to_update = Vec::new();
         let mut shown_lost = Vec::new();
+        let mut led_unclean = Vec::new();
         let mut new_unused = vec![0; self.directories.len()];
         for change in changes {
             let (before, topic) = match *change {
@@ -187,6 +200,9 @@ impl ReplicaManager {
                 roles.add(&topic.name, known.map(|known| &**known), partition, self.node_id);
                 if !partition.replicas.contains(&self.node_id) {
                     continue;
+                }
+                if known.is_some_and(|known| leads_unclean(known, partition, self.node_id)) {
+                    led_unclean.push((&**topic, *index));
                 }
                 if let Some(known) = known
                     && let Some(here) = self.hosted(topic.id, *index)
@@ -228,7 +244,7 @@ impl ReplicaManager {
                 });
             }
         }
-        Plan { to_make, to_update, shown_lost, new_unused }
+        Plan { to_make, to_update, shown_lost, new_unused, led_unclean }
     }
 
     fn topic_config(

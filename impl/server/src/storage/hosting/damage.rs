@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 
 use kraftig_log::checkpoint::{self, RECOVERY_POINT};
 use kraftig_log::{Log, LogError, LostEnd};
-use kraftig_spec::controller::Image;
+use kraftig_spec::controller::{Image, Topic};
 use kraftig_spec::types::Offset;
 
 use super::ReplicaManager;
@@ -15,7 +15,7 @@ use super::creation::New;
 use super::found::FoundIn;
 use crate::storage::directories::LogDirectory;
 use crate::storage::partition::Partition;
-use crate::storage::shared::{Contained, DamageCounters, Key, is_damaged};
+use crate::storage::shared::{Contained, DamageCounters, Dropped, Key, is_damaged};
 use crate::storage::upkeep::containment::decide_all;
 
 impl ReplicaManager {
@@ -46,6 +46,27 @@ impl ReplicaManager {
             Some((self.hosted(key.0, key.1)?, offsets))
         });
         all.collect()
+    }
+
+    /// Returns what elections have cost the replicas since the start.
+    pub(crate) fn dropped(&self) -> Vec<Dropped> {
+        let image = self.cluster.damages.image.load();
+        // An unused replica is deleted without a notice.
+        let all = self.cluster.damages.dropped().into_iter();
+        all.filter(|(key, _)| image.topics.contains_key(&key.0)).map(|(_, it)| it).collect()
+    }
+
+    /// Notes that this broker leads a partition after an unclean election. Must precede its first
+    /// append as the leader.
+    pub(super) fn note_unclean_leader(&self, topic: &Topic, index: i32) {
+        let start = self.hosted(topic.id, index).and_then(|it| it.end_offset()).unwrap_or(0);
+        tracing::error!(
+            "This broker leads {}-{index} after an unclean election. Acknowledged records from \
+             offset {start} on may be lost",
+            topic.name
+        );
+        let dropped = Dropped { topic: Arc::from(&*topic.name), index, start, end: None };
+        self.cluster.damages.note_dropped((topic.id, index), dropped);
     }
 
     /// Whether a replica resigns, or has resigned.

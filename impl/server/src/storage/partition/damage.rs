@@ -14,7 +14,7 @@ use kraftig_wire::ErrorCode;
 
 use super::{LazyLog, Partition, State, known};
 use crate::storage::now_ms;
-use crate::storage::shared::{Contained, Damage, is_damaged};
+use crate::storage::shared::{Contained, Damage, Dropped, is_damaged};
 
 /// Delay before an assignment is repeated that the metadata does not show.
 const REPORT_INTERVAL_MS: i64 = 1000;
@@ -153,6 +153,9 @@ impl Partition {
             damages.note_set_aside(self.key(), log.set_aside_bytes());
             let count = offsets.end.abs_diff(offsets.start);
             damages.counters.cut_offsets.fetch_add(count, Ordering::Relaxed);
+            let (topic, index, start) = (self.topic.clone(), self.index, offsets.start);
+            damages
+                .note_dropped(self.key(), Dropped { topic, index, start, end: Some(offsets.end) });
             if let Some(traced) = traced {
                 traced.set_aside(offsets);
             }

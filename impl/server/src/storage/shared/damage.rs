@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwap;
 use kraftig_host::sync::lock;
@@ -39,6 +39,16 @@ pub(crate) struct Damage {
     pub(crate) is_withheld: bool,
     /// Whether all other replicas have been tried as donors.
     pub(crate) lacks_donor: bool,
+}
+
+/// The records at the end of a partition that its leader lacks.
+#[derive(Clone, Debug)]
+pub(crate) struct Dropped {
+    pub(crate) topic: Arc<str>,
+    pub(crate) index: i32,
+    pub(crate) start: i64,
+    /// The high watermark of the follower that has cut them. The leader does not know it.
+    pub(crate) end: Option<i64>,
 }
 
 /// The state of a replica from its first damage until the metadata has it in its directory again.
@@ -76,6 +86,8 @@ pub(in crate::storage) struct Damages {
     set_aside: Mutex<BTreeMap<Key, u64>>,
     /// The offsets that each replica has given up since the start.
     given_up: Mutex<BTreeMap<Key, Holes>>,
+    /// The last such records of each replica since the start.
+    dropped: Mutex<BTreeMap<Key, Dropped>>,
 }
 
 impl Damages {
@@ -124,11 +136,20 @@ impl Damages {
         lock(&self.given_up).clone()
     }
 
+    pub(in crate::storage) fn note_dropped(&self, key: Key, dropped: Dropped) {
+        lock(&self.dropped).insert(key, dropped);
+    }
+
+    pub(in crate::storage) fn dropped(&self) -> BTreeMap<Key, Dropped> {
+        lock(&self.dropped).clone()
+    }
+
     /// Removes the entries of a deleted replica.
     pub(in crate::storage) fn forget(&self, key: Key) {
         self.remove(key);
         self.note_set_aside(key, 0);
         lock(&self.given_up).remove(&key);
+        lock(&self.dropped).remove(&key);
     }
 
     /// Returns the replicas whose state is `selected`.

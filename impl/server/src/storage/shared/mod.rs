@@ -19,6 +19,7 @@ pub(super) use catalogs::Catalogs;
 pub(crate) use catalogs::{Prefix, RemotePartition};
 pub(super) use cluster::Cluster;
 pub(crate) use cluster::Key;
+pub(crate) use damage::Dropped;
 pub(super) use damage::{Contained, Damage, DamageCounters, is_damaged};
 pub(super) use fetching::Fetching;
 pub(crate) use remote_reads::{Download, MAX_WINDOW_BYTES, RemoteJob, RemoteReads, Search, Window};

@@ -5,10 +5,13 @@ use std::time::Duration;
 
 use clap::{Args, value_parser};
 use kraftig_client::{Properties, Source, Start};
-use kraftig_tools_common::output::Failure;
-use kraftig_tools_common::time::now_ms;
+use kraftig_tools_common::logging::warn;
+use kraftig_tools_common::output::{Failure, fail};
+use tokio::time::sleep;
 
-use super::stored::Stored;
+use super::lookup::{First, Lookup, names, unknown_topic};
+use super::since::Since;
+use super::stored::{Ranges, Stored};
 use super::{MAX_LAST, reader};
 use crate::consuming;
 use crate::format_properties::separator;
@@ -20,10 +23,12 @@ Examples:
   kraftig consume orders
   kraftig consume orders --last 3 -K :
   kraftig consume orders --since 10m --json
+  kraftig consume orders --since 2026-01-31T08:00+01:00 --count 20 --committed
+  kraftig consume orders --partition 2 --offset 4711 --count 1
   kraftig consume orders --last 0 --follow";
 
-const UNITS_MS: [(char, i64); 4] =
-    [('s', 1000), ('m', 60_000), ('h', 3_600_000), ('d', 86_400_000)];
+/// Interval at which `--follow` looks for a topic that does not exist yet.
+const TOPIC_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Print the records of a topic, and exit
 ///
@@ -38,10 +43,20 @@ pub struct Consume {
     /// Print only this number of the newest records
     #[arg(long, value_name = "COUNT", value_parser = value_parser!(u32).range(0..=MAX_LAST))]
     last: Option<u32>,
-    /// Start each partition at its first record of at most this age: 30s, 10m, 1h30m, 7d
-    #[arg(long, value_name = "AGE", value_parser = age_ms)]
-    since: Option<i64>,
-    /// Continue with new records, until Ctrl-C
+    /// Start each partition at its first record of at most this age (30s, 10m, 1h30m, 7d), or from
+    /// this date on (2026-01-31, 2026-01-31T08:00Z). Without a time zone, that is UTC
+    #[arg(long, value_name = "AGE|DATE")]
+    since: Option<Since>,
+    /// Start each partition at this offset
+    #[arg(short, long, value_parser = offset, conflicts_with = "since", allow_negative_numbers = true)]
+    offset: Option<i64>,
+    /// Exit after this number of records
+    #[arg(short = 'n', long, value_parser = value_parser!(u64).range(1..), conflicts_with = "last")]
+    count: Option<u64>,
+    /// Omit aborted transactions, and stop each partition at its first open one
+    #[arg(long)]
+    committed: bool,
+    /// Continue with new records, until Ctrl-C. Waits for a topic that does not exist yet
     #[arg(short, long)]
     follow: bool,
     /// The only partition to read
@@ -71,38 +86,105 @@ impl Consume {
         if self.headers {
             format.insert("print.headers".to_owned(), "true".to_owned());
         }
-        block_on(Box::pin(self.print(&mut Printer::unlimited(&format, self.json)?)))
+        let mut printer = Printer::with_default_formatter(&format, self.json, self.count)?;
+        block_on(Box::pin(self.print(&mut printer)))
     }
 
     async fn print(&self, printer: &mut Printer) -> Result<ExitCode, Failure> {
-        let mut properties = self.connection.properties(None, &[])?;
-        merge(&mut properties, "client.id", None::<String>, "console-consumer");
+        let properties = self.properties()?;
         let timeout =
             if self.follow { Duration::MAX } else { client_options(&properties)?.timeout };
         let stored = Stored::new(&self.connection, properties, timeout, "default.api.timeout.ms");
-        let since_ms = self.since.map(|age_ms| (now_ms() - age_ms).max(0));
-        let logs = stored.logs(&self.topic, self.partition, since_ms).await?;
-        let is_output_open = match self.last {
-            Some(count) => stored.print_last(&logs, count as usize, printer).await?,
-            None => stored.print_all(&logs, printer).await?,
+        let first = self.first();
+        let (mut lookup, is_new_topic) = self.look_up(&stored, first).await?;
+        // All records of such a topic were written after the start of the command.
+        let last = self.last.filter(|_| !is_new_topic);
+        // The position at which the consumer of new records can begin a partition by itself.
+        let late_start = match (last, first) {
+            _ if !self.follow => None,
+            (Some(0), _) => Some(Start::Latest),
+            (None, First::Earliest) => Some(Start::Earliest),
+            (None, First::Offset(offset)) => Some(Start::At(offset)),
+            _ => None,
         };
-        if !self.follow || !is_output_open {
+
+        let mut finished = Ranges::new();
+        loop {
+            let needs_all = last.is_some() && late_start.is_none();
+            let logs = if needs_all { lookup.all().await? } else { lookup.next().await? };
+            lookup.warn_of_pending("Reading the other partitions first.");
+            let wants_more = match last {
+                Some(count) => stored.print_last(&logs, count as usize, printer).await?,
+                None => stored.print_all(&logs, printer).await?,
+            };
+            if !wants_more {
+                return lookup.check().map(|()| ExitCode::SUCCESS);
+            }
+            finished.extend(logs);
+            if lookup.pending.is_empty() || late_start.is_some() {
+                break;
+            }
+        }
+        lookup.check()?;
+        if !self.follow {
+            if !lookup.hidden_from.is_empty() {
+                let names = names(lookup.hidden_from.keys());
+                warn(&format!("An open transaction hides the last records of {names}."));
+            }
             return Ok(ExitCode::SUCCESS);
         }
-        let ends = logs.into_iter().map(|(partition, log)| (partition, Start::At(log.end)));
-        let mut consumer = stored.consumer(Source::Partitions(ends.collect()))?;
+
+        let ends = finished.into_iter().map(|(partition, log)| (partition, Start::At(log.end)));
+        let others = lookup.pending.iter().filter_map(|it| Some((it.clone(), late_start?)));
+        let mut consumer = stored.consumer(Source::Partitions(ends.chain(others).collect()))?;
+        drop(lookup);
         let result = reader::print(&mut consumer, printer).await;
         consuming::close(consumer, result).await
     }
+
+    fn properties(&self) -> Result<Properties, Failure> {
+        let mut properties = self.connection.properties(None, &[]).map_err(|Failure(why)| {
+            // In kcat, -c is the number of records.
+            let is_number = self.connection.file().is_some_and(|it| it.parse::<u64>().is_ok());
+            Failure(why + if is_number { " For a number of records, use --count." } else { "" })
+        })?;
+        merge(&mut properties, "client.id", None::<String>, "console-consumer");
+        let level = self.committed.then_some("read_committed");
+        merge(&mut properties, "isolation.level", level, "read_uncommitted");
+        Ok(properties)
+    }
+
+    fn first(&self) -> First {
+        if self.since.is_some_and(|since| since.lacks_zone) {
+            warn("--since has no time zone, so it is read as UTC. Add Z, or one such as +01:00.");
+        }
+        let time = self.since.map(|since| First::Time(since.time_ms.max(0)));
+        time.or(self.offset.map(First::Offset)).unwrap_or(First::Earliest)
+    }
+
+    /// Also returns whether the topic was created meanwhile.
+    async fn look_up(&self, stored: &Stored<'_>, first: First) -> Result<(Lookup, bool), Failure> {
+        let (client, selection) = (stored.client()?, stored.selection(self.partition, first));
+        let mut has_waited = false;
+        loop {
+            if let Some(lookup) = Lookup::begin(&client, &self.topic, selection).await? {
+                return Ok((lookup, has_waited));
+            }
+            if !std::mem::replace(&mut has_waited, true) {
+                let message = unknown_topic(&client, &self.topic).await;
+                if !self.follow {
+                    return fail(message);
+                }
+                warn(&format!("{}. Waiting.", message.trim_end_matches('.')));
+            }
+            sleep(TOPIC_INTERVAL).await;
+        }
+    }
 }
 
-fn age_ms(text: &str) -> Result<i64, &'static str> {
-    let add = |sum: i64, part: &str| {
-        let (number, unit_ms) =
-            UNITS_MS.iter().find_map(|(unit, ms)| Some((part.strip_suffix(*unit)?, ms)))?;
-        sum.checked_add(i64::from(number.parse::<u32>().ok()?) * unit_ms)
-    };
-    let sum = text.split_inclusive(char::is_alphabetic).try_fold(0, add);
-    sum.filter(|_| !text.is_empty())
-        .ok_or("write whole numbers with the units s, m, h or d, for example 10m or 1h30m")
+fn offset(text: &str) -> Result<i64, &'static str> {
+    text.parse().ok().filter(|offset| *offset >= 0).ok_or(
+        "write a number from 0. Without this flag, consume starts at the beginning. --last N \
+         counts from the end, and --since takes a time",
+    )
 }

@@ -46,6 +46,7 @@ impl Stored<'_> {
             for record in records(&fetched, &range) {
                 let record = record?;
                 let Some(rank) = ranks.get(&(fetched.partition.1, record.offset)) else { continue };
+                self.note_printed(&fetched, record.offset, printer);
                 let mut text = Vec::new();
                 if let Err(why) = printer.formatter.write(&fetched, &record, &mut text) {
                     printer

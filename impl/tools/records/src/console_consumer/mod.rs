@@ -2,7 +2,9 @@
 
 mod consume;
 mod last;
+mod lookup;
 mod reader;
+mod since;
 mod stored;
 
 use std::process::ExitCode;
@@ -18,6 +20,7 @@ use crate::printing::flags::ConsoleFlags;
 use crate::printing::printer::SkipFlag;
 use crate::records::{Connection, block_on, merge};
 pub use consume::Consume;
+use lookup::{First, Lookup, unknown_topic};
 use stored::Stored;
 
 const EXAMPLES: &str = "\
@@ -135,9 +138,15 @@ impl ConsoleConsumer {
                     "--timeout-ms",
                 );
                 let topic = self.topic.as_deref().unwrap_or_default();
-                let logs = Box::pin(stored.logs(topic, self.partition, None)).await?;
+                let (client, selection) =
+                    (stored.client()?, stored.selection(self.partition, First::Earliest));
+                let Some(mut lookup) = Box::pin(Lookup::begin(&client, topic, selection)).await?
+                else {
+                    return fail(Box::pin(unknown_topic(&client, topic)).await);
+                };
+                let logs = lookup.all().await?;
                 Box::pin(stored.print_last(&logs, count as usize, &mut printer)).await?;
-                return Ok(ExitCode::SUCCESS);
+                return lookup.check().map(|()| ExitCode::SUCCESS);
             }
             let source = self.source(&undecided)?;
             let mut consumer = consuming::open(&self.connection, &properties, source)?;

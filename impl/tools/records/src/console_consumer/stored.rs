@@ -1,21 +1,21 @@
 //! Reads the records that a topic has at one moment, without a group.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::io::{ErrorKind, Write as _};
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
 use kraftig_client::{
-    Client, Consumer, Event, Fetched, Partition, Properties, Source, Start, To, check,
+    Client, Consumer, Event, Fetched, Partition, Properties, Source, Start, Uncommitted,
 };
-use kraftig_server::config::nearest;
-use kraftig_tools_common::output::{Failure, fail};
-use kraftig_tools_common::partition_offsets::{self, EARLIEST, LATEST};
+use kraftig_tools_common::logging::warn;
+use kraftig_tools_common::output::Failure;
 use kraftig_wire::batch::Record;
-use kraftig_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
-use kraftig_wire::{ErrorCode, Str, Uuid};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
+use super::lookup::{First, PATIENCE, Selection, names};
 use crate::consuming;
 use crate::printing::printer::{Printer, stop_writing, timed_out};
 use crate::records::{Connection, client_options};
@@ -26,8 +26,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const MAX_MERGE_BYTES: usize = 64 << 20;
 /// Approximate memory for such a record, without its text.
 const MERGE_ENTRY_BYTES: usize = 128;
-/// Maximum number of similar topics in a message.
-const MAX_SIMILAR_TOPICS: usize = 5;
 
 /// A range of offsets in each partition.
 pub(super) type Ranges = BTreeMap<Partition, Range<i64>>;
@@ -39,6 +37,7 @@ pub(super) struct Stored<'c> {
     timeout: Duration,
     /// The flag or key that sets it.
     timeout_name: &'static str,
+    has_warned_of_abort: Cell<bool>,
 }
 
 impl<'c> Stored<'c> {
@@ -49,66 +48,47 @@ impl<'c> Stored<'c> {
         timeout_name: &'static str,
     ) -> Self {
         // A look at a topic must not move the offsets of the file's group.
-        properties.remove("group.id");
+        if let Some(group) = properties.remove("group.id") {
+            warn(&format!("Ignoring group.id={group}: this call joins no group."));
+        }
         properties.remove("enable.auto.commit");
         // The oldest records, or the topic, may be deleted before they are fetched.
         properties.insert("auto.offset.reset".to_owned(), "earliest".to_owned());
         properties.insert("allow.auto.create.topics".to_owned(), "false".to_owned());
-        Self { connection, properties, timeout, timeout_name }
+        Self { connection, properties, timeout, timeout_name, has_warned_of_abort: Cell::default() }
     }
 
-    /// Returns the offsets of one partition or all, from a timestamp or the log start offset on.
-    pub(super) async fn logs(
-        &self,
-        topic: &str,
-        partition: Option<i32>,
-        since_ms: Option<i64>,
-    ) -> Result<Ranges, Failure> {
+    pub(super) fn client(&self) -> Result<Arc<Client>, Failure> {
         let mut options = client_options(&self.properties)?;
         options.timeout = options.timeout.min(self.timeout);
-        let client = Client::new(self.connection.bootstrap(), options);
-        let name = Str::from(topic);
-        let topic = MetadataRequestTopic { topic_id: Uuid::ZERO, name: Some(name.clone()) };
-        let request = MetadataRequest {
-            topics: Some(vec![topic]),
-            allow_auto_topic_creation: false,
-            ..MetadataRequest::default()
-        };
-        let response = client.send(To::Any, &request, |response| response.error_code).await?;
-        check(response.error_code, None)?;
-        let topic = response.topics.into_iter().next().unwrap_or_default();
-        if ErrorCode(topic.error_code) == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION {
-            return Err(unknown_topic(&client, &name).await);
-        }
-        check(topic.error_code, None).map_err(|why| Failure(format!("{name}: {why}")))?;
-        let mut partitions: Vec<Partition> =
-            topic.partitions.iter().map(|it| (name.clone(), it.partition_index)).collect();
-        if let Some(index) = partition {
-            partitions.retain(|partition| partition.1 == index);
-            if partitions.is_empty() {
-                return fail(format!("The topic {name} has no partition {index}."));
-            }
-        }
+        Ok(Arc::new(Client::new(self.connection.bootstrap(), options)))
+    }
+
+    pub(super) fn selection(&self, partition: Option<i32>, first: First) -> Selection {
+        Selection { partition, first, is_committed: self.is_committed() }
+    }
+
+    fn is_committed(&self) -> bool {
         let level = self.properties.get("isolation.level");
-        let is_committed = level.is_some_and(|it| it.trim().eq_ignore_ascii_case("read_committed"));
-        // The ends are first, so a record that arrives between the requests is after them.
-        let ends =
-            partition_offsets::find_visible(&client, partitions.clone(), LATEST, is_committed)
-                .await?;
-        let starts =
-            partition_offsets::find(&client, partitions, since_ms.unwrap_or(EARLIEST)).await?;
-        let mut logs = Ranges::new();
-        for ((partition, start), end) in starts.into_iter().zip(ends.into_values()) {
-            let log = start
-                .and_then(|start| end.map(|end| if start < 0 { end..end } else { start..end }));
-            let log = log.map_err(|why| Failure(format!("{name}-{}: {why}", partition.1)))?;
-            logs.insert(partition, log);
+        level.is_some_and(|it| it.trim().eq_ignore_ascii_case("read_committed"))
+    }
+
+    /// Warns of the first aborted record in a text, which has no mark for it.
+    pub(super) fn note_printed(&self, fetched: &Fetched, offset: i64, printer: &Printer) {
+        if fetched.uncommitted() == Some(Uncommitted::Aborted)
+            && !printer.formatter.is_json
+            && !self.has_warned_of_abort.replace(true)
+        {
+            warn(&format!(
+                "The transaction at offset {offset} of {} was aborted. consume --committed omits \
+                 such records.",
+                names([&fetched.partition])
+            ));
         }
-        Ok(logs)
     }
 
     /// Prints all records. Timestamps decide only between partitions, and only as far as
-    /// [`MAX_MERGE_BYTES`] permits. Returns false if the output is closed.
+    /// [`MAX_MERGE_BYTES`] and [`PATIENCE`] permit. Returns false if no further record is wanted.
     pub(super) async fn print_all(
         &self,
         logs: &Ranges,
@@ -120,11 +100,18 @@ impl<'c> Stored<'c> {
         let mut max_timestamps = BTreeMap::new();
         let (mut texts, mut bytes) = (BTreeMap::new(), 0);
         while !reader.ranges.is_empty() {
-            if let Some((fetched, range)) = reader.next().await? {
+            let next = timeout(PATIENCE, reader.next()).await;
+            let is_stalled = next.is_err() && !texts.is_empty();
+            if is_stalled {
+                let late = names(reader.ranges.keys());
+                warn(&format!("No records of {late} arrive. They will follow out of order."));
+            }
+            if let Some((fetched, range)) = next.unwrap_or(Ok(None))? {
                 let max = max_timestamps.entry(fetched.partition.1).or_insert(i64::MIN);
                 for record in records(&fetched, &range) {
                     let (record, mut text) = (record?, Vec::new());
                     printer.formatter.write(&fetched, &record, &mut text)?;
+                    self.note_printed(&fetched, record.offset, printer);
                     *max = record.timestamp.max(*max);
                     bytes += MERGE_ENTRY_BYTES + text.capacity();
                     texts.insert((*max, fetched.partition.clone(), record.offset), text);
@@ -133,13 +120,14 @@ impl<'c> Stored<'c> {
             let reached = |it: &Partition| max_timestamps.get(&it.1).copied().unwrap_or(i64::MIN);
             let complete_until = reader.ranges.keys().map(reached).min().unwrap_or(i64::MAX);
             while let Some(oldest) = texts.first_entry()
-                && (oldest.key().0 <= complete_until || bytes > MAX_MERGE_BYTES)
+                && (oldest.key().0 <= complete_until || bytes > MAX_MERGE_BYTES || is_stalled)
+                && !printer.has_max_records()
             {
                 let ((_, partition, offset), text) = oldest.remove_entry();
                 bytes -= MERGE_ENTRY_BYTES + text.capacity();
                 printer.buffer.push(&partition, offset, |out| out.write_all(&text))?;
             }
-            if !flush(printer)? {
+            if !flush(printer)? || printer.has_max_records() {
                 return Ok(false);
             }
         }
@@ -151,52 +139,48 @@ impl<'c> Stored<'c> {
     }
 
     pub(super) fn reader<'a>(
-        &self,
+        &'a self,
         logs: &'a Ranges,
         ranges: Ranges,
     ) -> Result<Reader<'a>, Failure> {
-        let starts = ranges.iter().map(|(it, range)| (it.clone(), Start::At(range.start)));
-        let consumer = self.consumer(Source::Partitions(starts.collect()))?;
-        Ok(Reader {
-            consumer,
-            logs,
-            ranges,
-            timeout: self.timeout,
-            timeout_name: self.timeout_name,
-        })
+        // A leader lists the aborted transactions only for this level.
+        let mut properties = self.properties.clone();
+        let level = properties.entry("isolation.level".to_owned()).or_default();
+        if ["", "read_uncommitted"].contains(&&*level.trim().to_lowercase()) {
+            "read_committed".clone_into(level);
+        }
+        let mut consumer = consuming::open(self.connection, &properties, starts(&ranges))?;
+        let needs_unstable = !self.is_committed();
+        if needs_unstable {
+            consumer.include_aborted();
+        }
+        Ok(Reader { stored: self, consumer, logs, ranges, needs_unstable, waiting_since: None })
     }
 }
 
-/// Returns the error for a missing topic, with the names of similar ones.
-async fn unknown_topic(client: &Client, name: &str) -> Failure {
-    let request = MetadataRequest { topics: None, ..MetadataRequest::default() };
-    let response = client.send(To::Any, &request, |response| response.error_code).await;
-    let topics = response.map(|response| response.topics).unwrap_or_default();
-    let names = topics.iter().filter(|it| !it.is_internal).filter_map(|it| it.name.as_deref());
-    let is_typo = |other: &str| nearest(name, [other]).is_some();
-    let mut similar: Vec<&str> = names.filter(|it| is_typo(it) || it.contains(name)).collect();
-    similar.sort_by_cached_key(|it| (!is_typo(it), *it));
-    similar.truncate(MAX_SIMILAR_TOPICS);
-    if similar.is_empty() {
-        return Failure(format!("The topic {name} does not exist."));
-    }
-    Failure(format!("The topic {name} does not exist. Similar topics: {}", similar.join(", ")))
+fn starts(ranges: &Ranges) -> Source {
+    Source::Partitions(
+        ranges.iter().map(|(it, range)| (it.clone(), Start::At(range.start))).collect(),
+    )
 }
 
 /// Reads a range of each of some partitions.
 pub(super) struct Reader<'a> {
+    stored: &'a Stored<'a>,
     consumer: Consumer,
     logs: &'a Ranges,
     /// What has not been read yet.
     ranges: Ranges,
-    timeout: Duration,
-    timeout_name: &'static str,
+    /// Whether the records behind open transactions are wanted, at which the consumer stops.
+    needs_unstable: bool,
+    waiting_since: Option<Instant>,
 }
 
 impl Reader<'_> {
-    /// Returns the next batch, and the offsets in it that are requested and new.
+    /// Returns the next batch, and the offsets in it that are requested and new. The call can
+    /// be cancelled without loss.
     pub(super) async fn next(&mut self) -> Result<Option<(Fetched, Range<i64>)>, Failure> {
-        let start = Instant::now();
+        let start = *self.waiting_since.get_or_insert_with(Instant::now);
         while !self.ranges.is_empty() {
             if let Some(Event::Records(fetched)) = self.consumer.poll(POLL_INTERVAL).await?
                 && let Some(unread) = self.ranges.get_mut(&fetched.partition)
@@ -209,6 +193,7 @@ impl Reader<'_> {
                     let end = self.logs[&fetched.partition].end.max(fetched.next_offset);
                     self.consumer.seek(&fetched.partition, end);
                 }
+                self.waiting_since = None;
                 return Ok(Some((fetched, range)));
             }
             // A range may end with batches that the consumer does not return.
@@ -216,11 +201,15 @@ impl Reader<'_> {
                 if self.consumer.is_ready() {
                     continue;
                 }
+                if std::mem::take(&mut self.needs_unstable) {
+                    self.consumer = self.stored.consumer(starts(&self.ranges))?;
+                    continue;
+                }
                 self.ranges.clear();
                 break;
             };
-            if start.elapsed() > self.timeout {
-                return Err(timed_out(self.timeout_name, self.timeout, &why));
+            if start.elapsed() > self.stored.timeout {
+                return Err(timed_out(self.stored.timeout_name, self.stored.timeout, &why));
             }
         }
         Ok(None)

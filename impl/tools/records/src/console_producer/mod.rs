@@ -4,27 +4,24 @@ mod json;
 mod lines;
 mod produce;
 mod reader;
+mod retention;
+mod writer;
 
-use std::future::pending;
-use std::io::{self, BufRead, IsTerminal, Write};
+use std::io::{self, BufRead as _};
 use std::path::PathBuf;
-use std::process::{ExitCode, exit};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::process::ExitCode;
 
 use clap::Args;
-use kraftig_client::{Client, Delivery, ProduceError, Producer, Properties};
+use kraftig_client::Properties;
 use kraftig_server::config;
+use kraftig_tools_common::input::has_mark_of_utf_16;
 use kraftig_tools_common::logging;
 use kraftig_tools_common::output::{Failure, Output, fail};
-use tracing::Level;
 
-use crate::records::{
-    Connection, block_on, check_delivered, client_options, interrupted, merge, producer_options,
-    property, warn_of_old_flags,
-};
+use crate::records::{Connection, block_on, merge, property, warn_of_old_flags};
 pub use produce::Produce;
 use reader::{Overrides, Reader};
+use writer::{Wording, Writer};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -36,7 +33,7 @@ Lines have the format HEADER:VALUE,HEADER:VALUE<tab>KEY<tab>VALUE, with parse.he
 reader: headers.delimiter, headers.separator, headers.key.separator, null.marker, ignore.error
 
 With --json, the key, value, headers and timestamp of each object are written. The reader's property parse.timestamp=false uses the
-current time instead. The partition is selected as for any record, unless parse.partition=true.";
+current time instead. The partition is selected as for any record, unless parse.partition=true. Aborted records are skipped.";
 
 /// Write a record for each line of the standard input (kafka-console-producer.sh)
 #[derive(Args)]
@@ -119,25 +116,6 @@ pub struct ConsoleProducer {
     json: bool,
 }
 
-/// The sizes of a record's key and value, for the message about an error.
-type Sizes = (Option<usize>, Option<usize>);
-
-/// What the reader of lines shares with the producer's task and the handler of signals.
-#[derive(Default)]
-struct Progress {
-    records: AtomicU64,
-    acknowledged: AtomicU64,
-    is_interrupted: AtomicBool,
-}
-
-impl Progress {
-    /// Fails unless all records so far are acknowledged.
-    fn check(&self) -> Result<(), Failure> {
-        let acknowledged = self.acknowledged.load(Ordering::Relaxed);
-        check_delivered(acknowledged, self.records.load(Ordering::Relaxed))
-    }
-}
-
 impl ConsoleProducer {
     /// Runs the tool.
     pub fn run(self, out: &mut Output) -> Result<ExitCode, Failure> {
@@ -157,10 +135,24 @@ impl ConsoleProducer {
         }
         let format = Reader::new(&self.reader_properties()?, self.json)?;
         let properties = self.producer_properties()?;
-        let Self { connection, topic, sync, .. } = self;
-        let writer =
-            Writer { connection, topic, sync, skips_bom: false, overrides: Overrides::default() };
-        block_on(writer.write_lines(&format, &properties)).map(|()| ExitCode::SUCCESS)
+        let (mut input, mut is_first) = (io::stdin().lock(), true);
+        // Kafka's tool also sends a byte order mark.
+        let read = |line: &mut Vec<u8>| {
+            line.clear();
+            input.read_until(b'\n', line)?;
+            if std::mem::take(&mut is_first) && has_mark_of_utf_16(line) {
+                logging::warn("The input seems to be UTF-16. Only kraftig produce converts that.");
+            }
+            Ok(())
+        };
+        block_on(async {
+            let (overrides, wording) = (Overrides::default(), Wording::Kafka);
+            let mut writer =
+                Writer::new(&self.connection, &self.topic, &properties, overrides, wording)?;
+            writer.is_sync = self.sync;
+            let result = writer.write_lines(&format, read).await;
+            writer.finish(result).await
+        })
     }
 
     fn reader_properties(&self) -> Result<Properties, Failure> {
@@ -192,134 +184,4 @@ impl ConsoleProducer {
         }
         Ok(properties)
     }
-}
-
-/// Writes the lines of the standard input to a topic.
-struct Writer {
-    connection: Connection,
-    topic: String,
-    /// Whether each record is acknowledged before the next line is read.
-    sync: bool,
-    /// Whether a byte order mark at the start of the input is dropped. Kafka's tool sends it.
-    skips_bom: bool,
-    overrides: Overrides,
-}
-
-impl Writer {
-    async fn write_lines(&self, format: &Reader, properties: &Properties) -> Result<(), Failure> {
-        // An invalid property is an error even without lines.
-        producer_options(properties)?;
-        let client = Client::new(self.connection.bootstrap(), client_options(properties)?);
-        let client = Arc::new(client);
-        let progress = Arc::new(Progress::default());
-        let has_prompt = io::stdin().is_terminal() && io::stdout().is_terminal();
-        let mut input = io::stdin().lock();
-        let (mut line, mut number) = (Vec::new(), 0);
-        // Without lines, the topic is not created.
-        let mut producer: Option<Arc<Producer<Sizes>>> = None;
-        let result = loop {
-            match read_line(&mut input, &mut line, has_prompt) {
-                Ok(0) => break Ok(()),
-                Ok(_) => number += 1,
-                Err(error) => break fail(format!("Cannot read the input: {error}")),
-            }
-            if progress.is_interrupted.load(Ordering::Relaxed) {
-                break Ok(());
-            }
-            let text = line.strip_suffix(b"\n").unwrap_or(&line);
-            let text = text.strip_suffix(b"\r").unwrap_or(text);
-            let after_bom = text.strip_prefix("\u{feff}".as_bytes());
-            let text = after_bom.filter(|_| self.skips_bom && number == 1).unwrap_or(text);
-            let parsed = match format.parse(text, number) {
-                Ok(Some(parsed)) => self.overrides.apply(parsed),
-                Ok(None) => continue,
-                Err(error) => break Err(error),
-            };
-            let producer = match &mut producer {
-                Some(producer) => producer,
-                none => none.insert(self.open(&client, properties, &progress).await?),
-            };
-            let headers = parsed.headers();
-            let record = parsed.record(&headers);
-            let sizes = (record.key.map(<[u8]>::len), record.value.map(<[u8]>::len));
-            progress.records.fetch_add(1, Ordering::Relaxed);
-            if let Err(error) = producer.send(&record, sizes).await {
-                // All further records would fail too.
-                if let (ProduceError::NoPartition { .. }, Some(index)) =
-                    (&error, self.overrides.partition)
-                {
-                    break fail(format!("The topic {} has no partition {index}.", self.topic));
-                }
-                report(&self.topic, sizes, &error);
-            }
-            if self.sync {
-                producer.flush().await;
-                progress.check()?;
-            }
-        };
-        if let Some(producer) = producer {
-            producer.flush().await;
-        }
-        if progress.is_interrupted.load(Ordering::Relaxed) {
-            // The task that has received the signal sets the exit status.
-            pending::<()>().await;
-        }
-        result.and(progress.check())
-    }
-
-    /// Opens the producer. From then on, a first signal ends the process only after all records
-    /// that were read are delivered or have failed.
-    async fn open(
-        &self,
-        client: &Arc<Client>,
-        properties: &Properties,
-        progress: &Arc<Progress>,
-    ) -> Result<Arc<Producer<Sizes>>, Failure> {
-        let (topic, delivered) = (self.topic.clone(), progress.clone());
-        let on_delivery = move |delivery: Delivery<Sizes>| match delivery.result {
-            Ok(_) => {
-                delivered.acknowledged.fetch_add(delivery.tags.len() as u64, Ordering::Relaxed);
-            }
-            Err(error) => delivery.tags.iter().for_each(|sizes| report(&topic, *sizes, &error)),
-        };
-        let producer =
-            Producer::open(client.clone(), &self.topic, producer_options(properties)?, on_delivery)
-                .await?;
-        let producer = Arc::new(producer.with_partitioner_of(properties));
-        let (on_signal, progress) = (producer.clone(), progress.clone());
-        tokio::spawn(async move {
-            let status = interrupted().await;
-            progress.is_interrupted.store(true, Ordering::Relaxed);
-            tokio::select! {
-                () = on_signal.flush() => {}
-                _ = interrupted() => {}
-            }
-            if let Err(Failure(message)) = progress.check() {
-                logging::write(Level::ERROR, &message);
-            }
-            exit(status.into());
-        });
-        Ok(producer)
-    }
-}
-
-/// Reads a line with its end, and returns its size.
-fn read_line(input: &mut impl BufRead, line: &mut Vec<u8>, has_prompt: bool) -> io::Result<usize> {
-    if has_prompt {
-        let mut output = io::stdout();
-        output.write_all(b">")?;
-        output.flush()?;
-    }
-    line.clear();
-    input.read_until(b'\n', line)
-}
-
-/// Writes a record's error to standard error.
-fn report(topic: &str, (key, value): Sizes, error: &ProduceError) {
-    let size = |size: Option<usize>| size.map_or("null".to_owned(), |size| format!("{size} bytes"));
-    let (key, value) = (size(key), size(value));
-    let text = format!(
-        "Error when sending message to topic {topic} with key: {key}, value: {value} with error: {error}"
-    );
-    logging::write(Level::ERROR, &text);
 }

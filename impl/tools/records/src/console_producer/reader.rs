@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use kraftig_client::{NewRecord, Properties};
+use kraftig_client::{NewRecord, Properties, Uncommitted};
 use kraftig_tools_common::output::Failure;
 
 use super::{json, lines};
@@ -10,6 +10,8 @@ use super::{json, lines};
 /// Converts lines to records.
 pub(super) enum Reader {
     Text(lines::Format),
+    /// The same, but an empty line is no record. It could not have a key.
+    Keyed(lines::Format),
     Json(json::Format),
 }
 
@@ -23,6 +25,7 @@ pub(super) struct Line<'a> {
     pub(super) key: Option<Field<'a>>,
     pub(super) value: Option<Field<'a>>,
     pub(super) headers: Vec<(Field<'a>, Option<Field<'a>>)>,
+    pub(super) transaction: Option<Uncommitted>,
 }
 
 /// The fields that flags set in every record.
@@ -32,6 +35,7 @@ pub(super) struct Overrides {
     pub(super) key: Option<String>,
     /// They follow the headers of the line.
     pub(super) headers: Vec<(String, String)>,
+    pub(super) is_empty_value_null: bool,
 }
 
 impl Overrides {
@@ -40,6 +44,7 @@ impl Overrides {
         line.partition = self.partition.or(line.partition);
         line.key = self.key.as_ref().map(field).or(line.key);
         line.headers.extend(self.headers.iter().map(|(name, it)| (field(name), Some(field(it)))));
+        line.value.take_if(|value| self.is_empty_value_null && value.is_empty());
         line
     }
 }
@@ -53,14 +58,15 @@ impl Reader {
         }
     }
 
-    /// Parses a line without its end. Returns `None` for a blank line between JSON objects.
+    /// Parses a line without its end. Returns `None` for a blank line that is no record.
     pub(super) fn parse<'a>(
         &self,
         text: &'a [u8],
         number: usize,
     ) -> Result<Option<Line<'a>>, Failure> {
         match self {
-            Self::Text(format) => {
+            Self::Keyed(_) if text.is_empty() => Ok(None),
+            Self::Text(format) | Self::Keyed(format) => {
                 let mut headers = Vec::new();
                 let (key, value) = format.parse(text, number, &mut headers)?;
                 let headers = headers.into_iter();

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use kraftig_client::{Fetched, Properties};
+use kraftig_client::{Fetched, Properties, Uncommitted};
 use kraftig_tools_common::output::{Failure, fail};
 use kraftig_wire::batch::{Record, TimestampType};
 use serde_json::{Value, json};
@@ -247,6 +247,11 @@ impl Format {
         });
         if let Some(count) = fetched.delivery_count() {
             object["deliveryCount"] = count.into();
+        }
+        match fetched.uncommitted() {
+            Some(Uncommitted::Aborted) => object["transaction"] = "aborted".into(),
+            Some(Uncommitted::Unknown) => object["transaction"] = "unknown".into(),
+            None => {}
         }
         object
     }

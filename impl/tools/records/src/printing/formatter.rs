@@ -117,7 +117,9 @@ impl FromStr for Class {
 pub(crate) struct Formatter {
     class: Class,
     format: Format,
-    is_json: bool,
+    pub(crate) is_json: bool,
+    /// Whether a terminal would execute the escape sequences in a record.
+    is_for_terminal: bool,
     /// The text after a record of an internal topic.
     separator: String,
 }
@@ -135,10 +137,17 @@ impl Formatter {
             _ => ("the formatter", format::PROPERTIES),
         };
         warn_of_ignored(properties, user, known);
+        let is_for_terminal = Output::is_terminal();
         // Kafka's formatters print nothing between their objects.
-        let default = if is_json || Output::is_terminal() { "\n" } else { "" };
+        let default = if is_json || is_for_terminal { "\n" } else { "" };
         let separator = properties.get("line.separator").map_or(default, |it| it).to_owned();
-        Ok(Self { class, format: Format::from_properties(properties)?, is_json, separator })
+        Ok(Self {
+            class,
+            format: Format::from_properties(properties)?,
+            is_json,
+            is_for_terminal,
+            separator,
+        })
     }
 
     /// Appends the text for a record. Fails if the record does not have the expected format.
@@ -148,6 +157,7 @@ impl Formatter {
         record: &Record<'_>,
         out: &mut Vec<u8>,
     ) -> io::Result<()> {
+        let start = out.len();
         match self.class {
             Class::Nothing => {}
             Class::Internal(topic, types) => {
@@ -161,6 +171,12 @@ impl Formatter {
             }
             _ if self.is_json => writeln!(out, "{}", self.format.json(fetched, record))?,
             _ => self.format.write(fetched, record, out)?,
+        }
+        if self.is_for_terminal {
+            for chunk in out.split_off(start).utf8_chunks() {
+                out.extend(logging::for_terminal(chunk.valid()).bytes());
+                chunk.invalid().iter().try_for_each(|byte| write!(out, "\\x{byte:02x}"))?;
+            }
         }
         if self.class == Class::Logging {
             logging::write(Level::INFO, &self.format.json(fetched, record).to_string());

@@ -63,12 +63,16 @@ pub(crate) struct Printer {
 }
 
 impl Printer {
-    /// Returns a printer for standard output, with the default formatter and without limits.
-    pub(crate) fn unlimited(format: &Properties, is_json: bool) -> Result<Self, Failure> {
+    /// Returns a printer for standard output, without a timeout.
+    pub(crate) fn with_default_formatter(
+        format: &Properties,
+        is_json: bool,
+        max_records: Option<u64>,
+    ) -> Result<Self, Failure> {
         Ok(Self {
             formatter: Formatter::new(Class::Default, is_json, format)?,
             buffer: Buffer::stdout()?,
-            max_records: u64::MAX,
+            max_records: max_records.unwrap_or(u64::MAX),
             timeout: Duration::MAX,
             skip_flag: SkipFlag { name: "console-consumer --skip-message-on-error", is_set: false },
         })

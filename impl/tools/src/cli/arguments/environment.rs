@@ -8,15 +8,27 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
 use clap::{Arg, Command};
+use kraftig_tools_common::client::address;
 use kraftig_tools_common::environment::{BOOTSTRAP_SERVER, COMMAND_CONFIG, addresses, variable};
 
 use super::{long, split_value};
 use crate::cli::Cli;
 
 /// Adds the flags of the variables to a translated command line, if the command has these flags
-/// and the line lacks them.
-pub(crate) fn add_flags(args: &mut Vec<OsString>) -> Result<(), String> {
-    add_values(args, variable(BOOTSTRAP_SERVER).as_deref(), variable(COMMAND_CONFIG).as_deref())
+/// and the line lacks them. Returns the addresses, if it has added them.
+pub(crate) fn add_flags(args: &mut Vec<OsString>) -> Result<Option<String>, String> {
+    add_values(args, None, variable(COMMAND_CONFIG).as_deref())?;
+    let (count, servers) = (args.len(), variable(BOOTSTRAP_SERVER));
+    add_values(args, servers.as_deref(), None)?;
+    servers.filter(|_| args.len() > count).as_deref().map(addresses).transpose()
+}
+
+/// Adds the flag for the value of `bootstrap.servers`.
+pub(crate) fn add_configured(args: &mut Vec<OsString>, servers: &str) -> Result<(), String> {
+    if let Some(why) = servers.split(',').find_map(|entry| address(entry).err()) {
+        return Err(format!("bootstrap.servers: {why}."));
+    }
+    add_values(args, Some(servers.as_ref()), None)
 }
 
 pub(super) fn add_values(
@@ -29,9 +41,9 @@ pub(super) fn add_values(
         return Ok(());
     }
     // Its `bootstrap.servers` has priority over the variable, so it reads the variable itself.
-    let servers = servers.filter(|_| !has(&["producer-perf-test"]));
+    let servers = servers.filter(|_| args.get(1).is_none_or(|it| it != "producer-perf-test"));
     // Its file is that of the new controller, not that of a client.
-    let config = config.filter(|_| !has(&["add-controller"]));
+    let config = config.filter(|_| !(has(&["metadata-quorum"]) && has(&["add-controller"])));
     let program = Cli::definition();
     let mut command = &program;
     let mut index = 1;

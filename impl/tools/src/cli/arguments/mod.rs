@@ -24,6 +24,7 @@ use kraftig_tools_common::client::tidy_list;
 
 use crate::cli::Cli;
 use crate::cli::connection::with_short_config;
+use crate::common::secrets::may_contain_secret;
 use crate::common::text_file;
 use crate::kafka;
 
@@ -59,8 +60,6 @@ const DESTRUCTIVE_FLAGS: [&str; 11] = [
 /// The flags of the actions that delete or overwrite something.
 const DESTRUCTIVE_ACTIONS: [&str; 7] =
     ["alter", "cancel", "delete", "delete-offsets", "election-type", "execute", "remove"];
-/// If a command line contains one of these, an ignored word may be a part of a secret.
-const SECRET_WORDS: [&str; 6] = ["password", "secret", "jaas", "hmac", "scram", "ssl.key"];
 
 /// A command line for `clap`.
 #[derive(Debug, Default)]
@@ -101,12 +100,6 @@ pub(crate) fn translate(mut args: Vec<OsString>) -> Result<Translated, String> {
     }
     translator.flush();
     Ok(translator.output)
-}
-
-/// Returns whether a part of a command line must stay out of messages.
-pub(crate) fn may_contain_secret(text: &str) -> bool {
-    let text = text.to_lowercase();
-    SECRET_WORDS.iter().any(|word| text.contains(word))
 }
 
 /// Returns the definition of a command that Kafka has as a tool.
@@ -313,8 +306,10 @@ impl<'a> Translator<'a> {
 
     fn ignore(&mut self, word: &OsStr) {
         self.note_stray_word(word);
+        let meant = self.command.get_arguments().map(long).find(|it| word == *it && !it.is_empty());
+        let advice = meant.map(|flag| format!(" Did you mean --{flag}?")).unwrap_or_default();
         let word = self.describe(word);
-        self.warn(format!("Ignoring {word}: it is no flag, and no value of a flag."));
+        self.warn(format!("Ignoring {word}: it is no flag, and no value of a flag.{advice}"));
     }
 
     /// Stores a word that belongs to no flag, unless it is empty or confirms the flag before it.

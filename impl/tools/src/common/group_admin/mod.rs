@@ -8,7 +8,6 @@ pub(crate) mod plan;
 pub(crate) mod reset;
 pub(crate) mod streams;
 pub(crate) mod table;
-mod time;
 pub(crate) mod topics;
 
 use std::path::{Path, PathBuf};

@@ -6,12 +6,12 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::{ArgGroup, Args};
 use kraftig_client::{Client, Partition};
+use kraftig_tools_common::dates::{parse_date, parse_duration};
 use kraftig_tools_common::output::{Failure, Output, fail};
 use kraftig_tools_common::partition_offsets::{self, EARLIEST, LATEST};
 use serde_json::{Value, json};
 
 use super::plan::{self, Plan};
-use super::time::{parse_date, parse_duration};
 use super::topics::{Topic, Topics};
 use crate::common::columns::{pad, width};
 use crate::common::text_file;

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
+use kraftig_tools_common::logging;
 use kraftig_tools_common::output::{Failure, fail};
+
+use crate::common::secrets::may_contain_secret;
 
 /// The value of `--add-config`: `KEY=VALUE,...`. Square brackets enclose values with commas.
 #[derive(Clone, Debug)]
@@ -18,9 +21,7 @@ impl FromStr for Added {
             pairs.pop();
         }
         let pair = |pair: &str| match split(pair, '=')[..] {
-            [key, value] => {
-                Ok((key.trim().to_owned(), value.replace(['[', ']'], "").trim().to_owned()))
-            }
+            [key, value] => Ok((key.trim().to_owned(), without_brackets(key, value.trim()))),
             _ => Err(
                 "all configs to be added must be in the format \"key=val\" or \"key=[val1,val2]\" to group values which contain commas",
             ),
@@ -30,6 +31,19 @@ impl FromStr for Added {
         }
         Ok(Self(pairs.into_iter().map(pair).collect::<Result<_, _>>()?))
     }
+}
+
+/// Kafka's tool removes all square brackets, also those of a password, which then fails to log in.
+fn without_brackets(key: &str, value: &str) -> String {
+    let enclosed = value.strip_prefix('[').and_then(|it| it.strip_suffix(']')).unwrap_or(value);
+    if may_contain_secret(key) {
+        return enclosed.trim().to_owned();
+    }
+    if enclosed.contains(['[', ']']) {
+        let key = key.trim();
+        logging::warn(&format!("{key} loses its square brackets. --add-config-file keeps them."));
+    }
+    enclosed.replace(['[', ']'], "").trim().to_owned()
 }
 
 /// Splits a text at the separators outside of square brackets.
@@ -87,6 +101,8 @@ mod tests {
         let Added(added) = "a=1, b = [2,x=3] ,c=,".parse().unwrap();
         let added: Vec<_> = added.iter().map(|(key, value)| format!("{key}:{value}")).collect();
         assert_eq!(added, ["a:1", "b:2,x=3", "c:"]);
+        let Added(added) = "SCRAM-SHA-256=[password=a]b],ssl.key.password=[]c]".parse().unwrap();
+        assert_eq!(added.values().collect::<Vec<_>>(), ["password=a]b", "]c"]);
         for wrong in ["a", "a=1=2", "a=1,b"] {
             assert!(wrong.parse::<Added>().is_err(), "{wrong}");
         }

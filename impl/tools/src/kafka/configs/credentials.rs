@@ -17,7 +17,7 @@ use kraftig_wire::messages::describe_user_scram_credentials_response::{
 use serde_json::{Map, Value, json};
 
 use super::changes::Changes;
-use crate::common::scram::{DEFAULT_ITERATIONS, ITERATIONS, new_salt};
+use crate::common::scram::{self, DEFAULT_ITERATIONS, ITERATIONS};
 
 /// Returns the hash function of a mechanism, whose name is the key of the configuration.
 pub(super) fn hash(key: &str) -> Option<ScramHash> {
@@ -61,7 +61,7 @@ pub(super) async fn alter(client: &Client, user: &str, changes: &Changes) -> Res
     results.try_for_each(|user| refuse(user.error_code, user.error_message.as_ref()))
 }
 
-/// Derives a credential. The request contains the salted password only.
+/// Derives a credential from the value of `--add-config`.
 fn upsertion(
     user: &str,
     hash: ScramHash,
@@ -87,14 +87,7 @@ fn upsertion(
             ITERATIONS.end()
         ));
     };
-    let salt = new_salt()?;
-    Ok(ScramCredentialUpsertion {
-        name: user.into(),
-        mechanism: hash.id(),
-        iterations: iterations as i32,
-        salted_password: hash.salted_password(password, &salt, iterations).into(),
-        salt: salt.into(),
-    })
+    scram::upsertion(user, hash, password, iterations)
 }
 
 /// Returns the iterations and the password in `iterations=COUNT,password=PASSWORD`. The iterations

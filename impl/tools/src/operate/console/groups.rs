@@ -38,6 +38,7 @@ pub(super) fn summary(group: &Group) -> Value {
         "id": group.id,
         "type": group.kind,
         "state": group.state,
+        "behind": group.behind,
         "stuck": group.stuck,
         "coordinator": group.coordinator,
         "members": group.members,

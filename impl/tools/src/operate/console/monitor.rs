@@ -47,7 +47,7 @@ pub(super) struct Sample {
 impl Sample {
     fn of(survey: &Survey) -> Self {
         let rates = survey.groups.iter().filter_map(|group| group.records_per_second);
-        let mut lags = survey.groups.iter().map(|group| group.lag);
+        let mut lags = survey.groups.iter().filter(|it| !it.has_no_offsets).map(|it| it.lag);
         let has_all_groups = survey.cluster_id.is_some()
             && !survey.unchecked.iter().any(|part| part.subject == "groups");
         Self {

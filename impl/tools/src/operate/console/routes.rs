@@ -16,6 +16,7 @@ use super::sizes::SizeMonitor;
 use super::timeline::Timeline;
 use super::{Cluster, brokers, groups, overview, records, settings, topics};
 use crate::operate::survey::Pool;
+use crate::operate::troubleshoot;
 
 /// Maximum number of lists of records that are read at the same time. Each may hold a large batch.
 const MAX_LISTS: usize = 4;
@@ -26,7 +27,7 @@ const MAX_WHOLE_RECORDS: usize = 4;
 
 const SCRIPT: &str = "text/javascript";
 /// The path, the media type and the content of each file of the page.
-const FILES: [(&str, &str, &str); 19] = [
+const FILES: [(&str, &str, &str); 20] = [
     ("/", "text/html", include_str!("page/index.html")),
     ("/icon.svg", "image/svg+xml", include_str!("page/icon.svg")),
     ("/style.css", "text/css", include_str!("page/style.css")),
@@ -36,6 +37,7 @@ const FILES: [(&str, &str, &str); 19] = [
     ("/dom.js", SCRIPT, include_str!("page/dom.js")),
     ("/format.js", SCRIPT, include_str!("page/format.js")),
     ("/groups.js", SCRIPT, include_str!("page/groups.js")),
+    ("/help.js", SCRIPT, include_str!("page/help.js")),
     ("/main.js", SCRIPT, include_str!("page/main.js")),
     ("/numbers.js", SCRIPT, include_str!("page/numbers.js")),
     ("/overview.js", SCRIPT, include_str!("page/overview.js")),
@@ -106,6 +108,10 @@ impl Site {
         match name {
             "health" => Ok(overview::health(survey)),
             "overview" => Ok(overview::describe(survey, &self.monitor.history())),
+            "help" => {
+                let text = troubleshoot::section(query.required("section")?);
+                text.map(Value::from).ok_or_else(not_found)
+            }
             "broker" => brokers::describe(survey, &self.sizes.latest(), query),
             "broker-settings" => settings::of_broker(survey, &self.pool, query).await,
             "topics" => topics::list(survey, &self.sizes.latest(), query),

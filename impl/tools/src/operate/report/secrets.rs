@@ -1,5 +1,7 @@
 //! Keeps secrets out of a report.
 
+use std::sync::LazyLock;
+
 use regex::Regex;
 use serde_json::Value;
 
@@ -7,19 +9,24 @@ const HIDDEN: &str = "[hidden]";
 /// Parts of the keys whose values are hidden, even if a node shows them.
 const SECRET_KEYS: [&str; 6] = ["password", "passphrase", "secret", "credentials", "jaas", ".cmd"];
 /// A secret after its name, as in a login module or in JSON.
-const ASSIGNMENT: &str =
-    r#"(?i-u:((?:password|secret|token)(?:\s*=|"\s*:)\s*))("(?:\\.|[^"])*"|'[^']*'|[^\s;]+)"#;
+const ASSIGNMENT: &str = r#"(?i-u:((?:password|secret(?:\.[\w.]*key)?|token)(?:\s*=|"\s*:)\s*))("(?:\\.|[^"])*"|'[^']*'|[^\s;]+)"#;
+
+/// A secret setting inside of another value. After a stray backslash, a file's next line is a part
+/// of the value before it.
+const JOINED_SETTING: &str = r"(?s)((?:\.(?:password|passphrase|secret|credentials|jaas|cmd)[\w.-]*|\.key|\.chain)[ \t]*[=:]).*";
 
 /// Returns the key and the value of a setting as the report shows them. Nodes also call every
 /// unknown key sensitive.
-pub(super) fn setting<'a>(key: &'a str, value: &'a str, is_sensitive: bool) -> (&'a str, &'a str) {
+pub(super) fn setting<'a>(key: &'a str, value: &str, is_sensitive: bool) -> (&'a str, String) {
+    static JOINED: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(JOINED_SETTING).expect("the pattern is valid"));
     // If a value of several lines lacks a backslash, its further lines are read as keys.
     let is_key = key.contains('.')
         && key.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'_' | b'-'));
     if is_sensitive || SECRET_KEYS.iter().any(|part| key.contains(part)) {
-        (if is_key { key } else { HIDDEN }, HIDDEN)
+        (if is_key { key } else { HIDDEN }, HIDDEN.to_owned())
     } else {
-        (key, value)
+        (key, JOINED.replace(value, format!("${{1}}{HIDDEN}")).into_owned())
     }
 }
 

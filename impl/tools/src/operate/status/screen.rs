@@ -10,6 +10,7 @@ use crate::operate::survey::{
     Broker, BrokerState, Finding, Group, Integrity, Quorum, Release, Survey, Topic, Voter,
     VoterState, tiering_summary,
 };
+use crate::operate::troubleshoot;
 
 const MAX_PROBLEMS: usize = 8;
 const MAX_CONSEQUENCES: usize = 12;
@@ -121,7 +122,8 @@ impl Screen {
                 causes += 1;
                 self.line([mark, &plain(&finding.sentence)]);
                 self.line(&[plain("    "), span(&finding.command, Style::Bold)]);
-                self.line(&[span(format!("    See {}", finding.help), Style::Dim)]);
+                let section = troubleshoot::name_in(finding.help);
+                self.line(&[span(format!("    More: kraftig troubleshoot {section}"), Style::Dim)]);
             }
         }
         self.omitted(findings.len(), causes + consequences);

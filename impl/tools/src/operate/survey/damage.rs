@@ -8,7 +8,9 @@ use kraftig_wire::messages::describe_damage_response::DescribeDamageResponse;
 
 use super::findings::{Commands, Kind};
 use super::nodes::{NoResult, Stage};
-use super::{BrokerState, DamagedReplica, Finding, Integrity, LostRecords, SetAside, Survey};
+use super::{
+    BrokerState, DamagedReplica, DroppedRecords, Finding, Integrity, LostRecords, SetAside, Survey,
+};
 use crate::common::offset_range::OffsetRange;
 use crate::common::words::{choose, count, list, quoted, subject};
 
@@ -58,6 +60,13 @@ pub(super) fn add(
         broker,
         offsets: OffsetRange::given_up(it),
     }));
+    survey.dropped_records.extend(response.dropped.iter().map(|it| DroppedRecords {
+        topic: it.topic_name.to_string(),
+        partition: it.partition_index,
+        broker,
+        start_offset: it.start_offset,
+        end_offset: Some(it.end_offset).filter(|end| *end >= 0),
+    }));
     let percent = response.scrubbed_bytes.saturating_mul(100) / response.scrub_bytes.max(1);
     let ages_ms = || response.scrubs.iter().map(|scrub| scrub.age_ms);
     Integrity {
@@ -96,7 +105,7 @@ impl<'a> Losses<'a> {
         for ((topic, partition), loss) in self.0.into_iter().take(MAX_LOSSES) {
             let offsets = list(OffsetRange::merged(loss.ranges));
             let brokers: Vec<i32> = loss.brokers.into_iter().collect();
-            findings.push(describe(topic, partition, &offsets, &brokers));
+            findings.push(describe(topic, partition, &offsets, &brokers).about_topics([topic]));
         }
         if let Some(last) = findings.last_mut().filter(|_| omitted > 0) {
             last.sentence.extend([" See --json for ", &count(omitted, "more partition"), "."]);
@@ -105,8 +114,50 @@ impl<'a> Losses<'a> {
     }
 }
 
-/// Returns the notes about records that were given up.
+/// Returns the notes about lost records.
 pub(super) fn notes(survey: &Survey, commands: &Commands<'_>) -> Vec<Finding> {
+    let mut notes = given_up(survey, commands);
+    notes.extend(dropped(survey, commands));
+    notes
+}
+
+/// A follower knows which offsets were committed only up to its last checkpoint or response. So a
+/// leader's report counts even if no follower confirms it.
+fn dropped(survey: &Survey, commands: &Commands<'_>) -> Vec<Finding> {
+    let describe =
+        |topic: &str| commands.tool("topics", &format!("--describe --topic={}", quoted(topic)));
+    let (mut cut, mut elected) = (Losses::default(), Vec::new());
+    for it in &survey.dropped_records {
+        match it.end_offset {
+            Some(end) => {
+                cut.add(&it.topic, it.partition, it.broker, OffsetRange::new(it.start_offset..end));
+            }
+            None => elected.push(it),
+        }
+    }
+    let mut notes = cut.findings(|topic, partition, offsets, brokers| {
+        let sentence = format!(
+            "Offsets {offsets} of {topic}-{partition} are lost: a new leader lacked them. The files \
+             kraftig-cut-* of {} have a copy.",
+            subject("broker", brokers)
+        );
+        Finding::new(Kind::RecordsLost, sentence, describe(topic))
+    });
+    if let Some(first) = elected.first() {
+        let place = |it: &&DroppedRecords| {
+            format!("{}-{} from offset {} on", it.topic, it.partition, it.start_offset)
+        };
+        let sentence = format!(
+            "After an unclean election, acknowledged records may be lost in {}.",
+            list(elected.iter().map(place))
+        );
+        let note = Finding::new(Kind::RecordsLost, sentence, describe(&first.topic));
+        notes.push(note.about_topics(elected.iter().map(|it| &*it.topic)));
+    }
+    notes
+}
+
+fn given_up(survey: &Survey, commands: &Commands<'_>) -> Vec<Finding> {
     let mut losses = Losses::default();
     for lost in &survey.lost_records {
         losses.add(&lost.topic, lost.partition, lost.broker, lost.offsets);

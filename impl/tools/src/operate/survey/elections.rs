@@ -114,7 +114,9 @@ fn problem(group: &[&WaitingPartition], brokers: &[Broker], commands: &Commands<
     let sentence = format!(
         "{number_of} {verb} for {some}{who}: {names}. Waited {waited_s} s so far, {limit}.{advice}"
     );
-    Finding::new(Kind::PartitionsWaiting, sentence, command).on(ids)
+    Finding::new(Kind::PartitionsWaiting, sentence, command)
+        .on(ids)
+        .about_topics(group.iter().map(|it| &*it.topic))
 }
 
 /// Returns the note on what an unclean election would lose. Its command names only one partition,

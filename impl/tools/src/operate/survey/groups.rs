@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kraftig_client::HostPort;
-use kraftig_wire::Str;
 use kraftig_wire::messages::consumer_group_describe_request::ConsumerGroupDescribeRequest;
 use kraftig_wire::messages::describe_groups_request::DescribeGroupsRequest;
 use kraftig_wire::messages::describe_share_group_offsets_request::{
@@ -16,6 +15,7 @@ use kraftig_wire::messages::offset_fetch_request::{OffsetFetchRequest, OffsetFet
 use kraftig_wire::messages::offset_fetch_response::OffsetFetchResponseGroup;
 use kraftig_wire::messages::share_group_describe_request::ShareGroupDescribeRequest;
 use kraftig_wire::messages::streams_group_describe_request::StreamsGroupDescribeRequest;
+use kraftig_wire::{ErrorCode, Str};
 
 use super::brokers::Cluster;
 use super::gaps::{Gaps, Subject};
@@ -187,6 +187,9 @@ async fn add_share_offsets(
     if request.groups.is_empty() {
         return;
     }
+    for group in groups.values_mut().filter(|group| group.kind() == "share") {
+        group.share_offsets.error_code = ErrorCode::REQUEST_TIMED_OUT.0;
+    }
     for offsets in stage.send(broker, &request).await.into_iter().flat_map(|it| it.groups) {
         if let Some(group) = groups.get_mut(&offsets.group_id) {
             group.share_offsets = offsets;
@@ -344,6 +347,7 @@ impl Reading {
         // The sum would lack the partitions whose share coordinator is not available.
         let mut shared = self.share_offsets.topics.iter().flat_map(|topic| &topic.partitions);
         let is_complete = shared.all(|it| it.error_code == 0);
+        let codes = [self.offsets.error_code, self.share_offsets.error_code];
         let group = Group {
             id: self.listed.group_id.to_string(),
             kind: self.kind(),
@@ -351,6 +355,7 @@ impl Reading {
             coordinator,
             members: self.members,
             lag: lag.filter(|_| is_complete && !offsets.is_empty()),
+            has_no_offsets: is_complete && offsets.is_empty() && codes == [0; 2],
             partitions_without_offset: without_offset.len(),
             behind: false,
             stuck: false,
@@ -363,7 +368,6 @@ impl Reading {
 
 #[cfg(test)]
 mod tests {
-    use kraftig_wire::ErrorCode;
     use kraftig_wire::messages::describe_share_group_offsets_response::{
         DescribeShareGroupOffsetsResponsePartition as Partition,
         DescribeShareGroupOffsetsResponseTopic as Topic,

@@ -41,6 +41,14 @@ impl NoResult {
         matches!(self, Self::Connection(error) if error.is_expired_certificate())
     }
 
+    /// Returns why the node has rejected the credentials or the mechanism, if it has.
+    pub(super) fn failed_login(&self) -> Option<&str> {
+        match self {
+            Self::Connection(ConnectionError::Authentication(why)) => Some(why),
+            _ => None,
+        }
+    }
+
     /// Returns whether a process has accepted the connection, and closed it.
     pub(super) fn is_closed(&self) -> bool {
         use ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};

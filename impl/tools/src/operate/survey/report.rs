@@ -57,6 +57,8 @@ pub(crate) struct Survey {
     pub(crate) set_aside: Vec<SetAside>,
     /// Sorted by broker.
     pub(crate) lost_records: Vec<LostRecords>,
+    /// Sorted by broker.
+    pub(crate) dropped_records: Vec<DroppedRecords>,
     pub(crate) reassignments: Option<Vec<Reassignment>>,
     /// The keys of the replication throttles that are set for single brokers.
     #[serde(skip)]
@@ -325,6 +327,18 @@ pub(crate) struct LostRecords {
     pub(crate) offsets: OffsetRange,
 }
 
+/// The last records of a partition, which a leader has lacked since the start of a broker.
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct DroppedRecords {
+    pub(crate) topic: String,
+    pub(crate) partition: i32,
+    pub(crate) broker: i32,
+    pub(crate) start_offset: i64,
+    /// `None` if the broker is that leader. Otherwise it has cut these committed records.
+    pub(crate) end_offset: Option<i64>,
+}
+
 /// Numbers of partitions. Apart from the total, each one counts only for its state.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -440,6 +454,9 @@ pub(crate) struct Group {
     pub(crate) members: Option<usize>,
     /// The sum of its partitions. `None` if the lag of one of them is unknown.
     pub(crate) lag: Option<i64>,
+    /// Whether it is known to have no offset. It then has no lag either.
+    #[serde(skip)]
+    pub(crate) has_no_offsets: bool,
     /// The number of partitions of its topics that have records, but no offset. The lag lacks them.
     pub(crate) partitions_without_offset: usize,
     /// Whether it has members, but has not read records that have been waiting for too long.

@@ -1,5 +1,8 @@
 //! The nodes of a cluster: their start, the commands of a test, and their end.
 
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
 use kraftig_client::HostPort;
 use kraftig_server::dev::{DevDirectory, configure};
 use kraftig_tools_common::output::{Failure, Output, fail};
@@ -10,15 +13,18 @@ use super::console::Console;
 use super::ports::Ports;
 use super::process::{Process, State};
 use super::readiness::{self, Running, Wait};
-use super::settings::{Settings, Topic, is_broker, is_controller};
+use super::settings::{NodePorts, Settings, Topic, is_broker, is_controller};
+use crate::start::secured::{CLIENT_FILE, ClientSettings, KCAT_FILE};
 
 /// Dropping a cluster kills its nodes, and then deletes its directory.
 pub(super) struct Cluster {
     nodes: Vec<Process>,
     directory: DevDirectory,
     /// The URL of the console.
-    console: Option<String>,
-    _ports: Ports,
+    pub(super) console: Option<String>,
+    /// The settings of a client with librdkafka.
+    client: ClientSettings,
+    _ports: [Ports; 2],
 }
 
 impl Cluster {
@@ -29,16 +35,18 @@ impl Cluster {
         // Brokers that find no active controller would log warnings, and retry after a delay.
         cluster.start_nodes(is_controller).await?;
         cluster.wait(&[]).await?;
+        Box::pin(readiness::create_user(cluster.plaintext(is_controller), &settings.secured))
+            .await?;
         cluster.start_nodes(is_broker).await?;
         if !settings.topics.is_empty() {
             let first = &cluster.nodes[0];
-            let broker = readiness::connect(first.id, first.port).await?;
-            readiness::create_topics(&broker, settings.topics).await?;
+            let broker = readiness::connect(first.id, first.ports.plaintext).await?;
+            readiness::create_topics(&broker, settings).await?;
         }
         cluster.wait(settings.topics).await?;
         cluster.nodes.iter_mut().try_for_each(Process::check_not_ended)?;
         cluster.console = console
-            .map(|it| it.spawn(cluster.addresses(is_broker), cluster.addresses(is_controller)));
+            .map(|it| it.spawn(cluster.plaintext(is_broker), cluster.plaintext(is_controller)));
         Ok(cluster)
     }
 
@@ -46,20 +54,28 @@ impl Cluster {
     fn format(settings: &Settings<'_>) -> Result<Self, Failure> {
         settings.check()?;
         let ports = Ports::reserve(&settings.requested_ports()?)?;
+        let secured = ports.of_nodes.iter().filter(|(id, _)| settings.is_secured(*id));
+        let further = Ports::reserve(&secured.map(|(id, _)| (*id, 0)).collect::<Vec<_>>())?;
         let directory = DevDirectory::create_empty()?;
         let mut nodes = Vec::new();
         for &(id, port) in &ports.of_nodes {
             let log_dir = directory.path().join(format!("node-{id}"));
-            let properties = settings.properties(id, port, &ports.of_nodes);
+            let plaintext = further.of_nodes.iter().find(|it| it.0 == id).map_or(port, |it| it.1);
+            let own = NodePorts { of_clients: port, plaintext };
+            let properties = settings.properties(id, own, &ports.of_nodes);
             let mut all: Vec<(&str, &str)> =
-                properties.iter().map(|(key, value)| (*key, value.as_str())).collect();
+                properties.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
             all.extend_from_slice(settings.overrides);
             let config = configure(&log_dir, &all)?;
             config.check_served()?;
             directory.format(&log_dir, config.node_id)?;
-            nodes.push(Process::new(id, port, log_dir, properties));
+            nodes.push(Process::new(id, own, log_dir, properties));
         }
-        Ok(Self { nodes, directory, console: None, _ports: ports })
+        let mut cluster =
+            Self { nodes, directory, console: None, client: Vec::new(), _ports: [ports, further] };
+        let servers = cluster.bootstrap(is_broker);
+        cluster.client = settings.secured.write(cluster.directory.path(), Some(&servers))?;
+        Ok(cluster)
     }
 
     /// Starts the selected nodes at the same time, and waits until each of them responds.
@@ -126,8 +142,9 @@ impl Cluster {
     /// Returns the controllers and the brokers that are neither paused nor ended.
     fn running(&mut self) -> (Running, Running) {
         let nodes = self.nodes.iter_mut();
-        let running = nodes
-            .filter_map(|node| (node.state() == State::Running).then_some((node.id, node.port)));
+        let running = nodes.filter_map(|node| {
+            (node.state() == State::Running).then_some((node.id, node.ports.plaintext))
+        });
         running.partition(|(id, _)| is_controller(*id))
     }
 
@@ -136,20 +153,31 @@ impl Cluster {
         self.running().0.len() > voters / 2
     }
 
-    fn addresses(&self, is_selected: fn(i32) -> bool) -> Vec<HostPort> {
-        self.nodes.iter().filter(|it| is_selected(it.id)).map(Process::address).collect()
+    fn plaintext(&self, is_selected: fn(i32) -> bool) -> Vec<HostPort> {
+        self.nodes.iter().filter(|it| is_selected(it.id)).map(Process::plaintext_address).collect()
+    }
+
+    /// Returns the addresses for clients, with commas between them.
+    pub(super) fn bootstrap(&self, is_selected: fn(i32) -> bool) -> String {
+        let selected = self.nodes.iter().filter(|it| is_selected(it.id));
+        selected.map(|it| it.address().to_string()).collect::<Vec<_>>().join(",")
+    }
+
+    /// Returns the files with the settings of Java's clients, and of kcat.
+    pub(super) fn client_files(&self) -> [PathBuf; 2] {
+        [CLIENT_FILE, KCAT_FILE].map(|name| self.directory.path().join(name))
     }
 
     /// Returns the addresses, paths and states that every response has.
     pub(super) fn describe(&mut self) -> Value {
         let nodes: Vec<Value> = self.nodes.iter_mut().map(Process::describe).collect();
-        let addresses = |is_selected| {
-            let all = self.addresses(is_selected);
-            all.iter().map(HostPort::to_string).collect::<Vec<_>>().join(",")
-        };
+        let [client_file, kcat_file] = self.client_files();
         json!({
-            "bootstrap_servers": addresses(is_broker),
-            "bootstrap_controllers": addresses(is_controller),
+            "bootstrap_servers": self.bootstrap(is_broker),
+            "bootstrap_controllers": self.bootstrap(is_controller),
+            "client": self.client.iter().cloned().collect::<BTreeMap<_, _>>(),
+            "client_file": client_file,
+            "kcat_file": kcat_file,
             "console": self.console,
             "cluster_id": self.directory.cluster_id,
             "directory": self.directory.path(),
@@ -171,7 +199,9 @@ impl Drop for Cluster {
 /// Waits until a node responds to requests. Fails if it ends.
 async fn wait_for_response(node: &mut Process, cluster_id: &str) -> Result<(), Failure> {
     let wait = Wait::begin();
-    while let Err(Failure(unmet)) = readiness::check_node(node.id, node.port, cluster_id).await {
+    while let Err(Failure(unmet)) =
+        readiness::check_node(node.id, node.ports.plaintext, cluster_id).await
+    {
         node.check_not_ended()?;
         wait.retry(&unmet).await?;
     }

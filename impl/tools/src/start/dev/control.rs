@@ -2,9 +2,10 @@
 //! response is a line of JSON.
 
 use std::future::pending;
-use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
+use std::io::{self, IsTerminal as _, Write as _};
 use std::thread;
 
+use kraftig_tools_common::input::TextLines;
 use kraftig_tools_common::output::{Failure, Output, fail};
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -63,8 +64,9 @@ fn read_commands() -> mpsc::Receiver<String> {
     let (sender, commands) = mpsc::channel(1);
     if !io::stdin().is_terminal() {
         thread::spawn(move || {
-            for line in io::stdin().lock().split(b'\n').map_while(Result::ok) {
-                if sender.blocking_send(String::from_utf8_lossy(&line).into_owned()).is_err() {
+            let (mut lines, mut line) = (TextLines::new(io::stdin().lock()), Vec::new());
+            while lines.read(&mut line).is_ok() && !line.is_empty() {
+                if sender.blocking_send(String::from_utf8_lossy(&line).trim().to_owned()).is_err() {
                     break;
                 }
             }

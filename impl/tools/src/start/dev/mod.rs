@@ -1,37 +1,43 @@
 //! `kraftig dev`: runs a temporary node or cluster for test suites in any language.
 //!
 //! A single node runs in this process. For a cluster, this process is the supervisor: it starts a
-//! process for each node, and executes the test's commands.
+//! process for each node, and executes the test's commands, or runs the test itself.
 
 mod cluster;
+mod command;
 mod console;
 mod control;
+mod guard;
 mod member;
 mod ports;
 mod process;
 mod readiness;
 mod settings;
 
+use std::ffi::OsString;
 use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, value_parser};
 use kraftig_client::HostPort;
 use kraftig_server::dev::DevDirectory;
 use kraftig_server::{Node, ServerOptions};
+use kraftig_spec::sasl::Mechanism;
 use kraftig_tools_common::client::address;
-use kraftig_tools_common::logging::Logging;
+use kraftig_tools_common::logging::{self, Logging};
 use kraftig_tools_common::output::{Failure, Output, fail};
 use kraftig_tools_common::running::{block_on, interrupted};
 use rustix::process::{Pid, Signal, getpid, getppid, kill_process};
 use serde_json::json;
 
+use super::secured::Secured;
 use crate::kafka::server;
 use console::Console;
 use ports::{HOST, Ports};
-use settings::{Settings, Topic};
+use settings::{Settings, Topic, TopicSetting};
 
 #[derive(Args)]
 pub(crate) struct Dev {
@@ -45,6 +51,15 @@ pub(crate) struct Dev {
     /// replica for each broker, but at most 3. Can be repeated
     #[arg(long = "topic", value_name = "NAME[:PARTITIONS[:REPLICAS]]")]
     topics: Vec<Topic>,
+    /// A setting of a topic of --topic. Can be repeated
+    #[arg(long = "topic-config", value_name = "NAME:KEY=VALUE")]
+    topic_configs: Vec<TopicSetting>,
+    /// Run a cluster whose clients need TLS, with a certificate of a new CA
+    #[arg(long)]
+    tls: bool,
+    /// Run a cluster whose clients log in as the user kraftig. Without a value, with SCRAM-SHA-512
+    #[arg(long, value_name = "MECHANISM", value_parser = mechanism(), ignore_case = true, num_args = 0..=1, default_missing_value = "SCRAM-SHA-512")]
+    sasl: Option<Mechanism>,
     /// The port for clients. Further brokers have the ports that follow it [default: free ports]
     #[arg(long, value_parser = value_parser!(u16).range(1..))]
     port: Option<u16>,
@@ -57,8 +72,19 @@ pub(crate) struct Dev {
     /// Run the node with this log directory for a supervisor
     #[arg(long, value_name = "DIR", hide = true)]
     member: Option<PathBuf>,
+    /// End the command of a supervisor that ends
+    #[arg(long, hide = true)]
+    guard: bool,
     #[command(flatten)]
     logging: Logging,
+    /// A program and its arguments, which run with a cluster
+    #[arg(last = true)]
+    command: Vec<OsString>,
+}
+
+fn mechanism() -> impl TypedValueParser<Value = Mechanism> {
+    let names = PossibleValuesParser::new(["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]);
+    names.map(|name| Mechanism::find(&name.to_uppercase()).expect("each is a mechanism"))
 }
 
 /// Interval of checks whether the parent process has ended.
@@ -72,16 +98,27 @@ impl Dev {
         if let Some(log_dir) = &self.member {
             return member::run(log_dir, &set, &self.logging);
         }
-        if self.brokers.is_some() || self.controllers.is_some() || !self.topics.is_empty() {
+        if self.guard {
+            guard::run()?;
+            return Ok(ExitCode::SUCCESS);
+        }
+        let has_nodes = self.brokers.is_some() || self.controllers.is_some();
+        let has_topics = !self.topics.is_empty() || !self.topic_configs.is_empty();
+        if has_nodes || has_topics || self.tls || self.sasl.is_some() || !self.command.is_empty() {
             let settings = Settings {
                 brokers: self.brokers.unwrap_or(1),
                 controllers: self.controllers.unwrap_or(1),
                 first_port: self.port,
                 console: self.console.as_ref(),
                 topics: &self.topics,
+                topic_configs: &self.topic_configs,
                 overrides: &set,
+                secured: Secured::create(self.tls.then_some("localhost"), self.sasl)?,
             };
-            return supervise(&settings, parent, out);
+            return match self.command.split_first() {
+                Some(command) => block_on(command::run(&settings, command, out)),
+                None => supervise(&settings, parent, out),
+            };
         }
         self.run_node(&set, parent, out)
     }
@@ -119,6 +156,7 @@ fn supervise(
         while getppid() == parent {
             tokio::time::sleep(PARENT_CHECK_INTERVAL).await;
         }
+        report_end_of_parent();
     };
     block_on(async {
         // Dropping the last future kills the nodes and deletes their directory.
@@ -141,10 +179,19 @@ fn end_with(parent: Option<Pid>) {
         loop {
             std::thread::sleep(PARENT_CHECK_INTERVAL);
             if getppid() != parent {
+                report_end_of_parent();
                 return terminate();
             }
         }
     });
+}
+
+/// In a step of CI, `kraftig dev &` would otherwise vanish without a trace.
+fn report_end_of_parent() {
+    logging::warn(
+        "kraftig dev ends, because the process that started it has ended. To run a test suite: \
+         kraftig dev -- COMMAND. For a node that stays: kraftig quickstart",
+    );
 }
 
 fn terminate() {

@@ -13,7 +13,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::ports::HOST;
-use super::settings::role;
+use super::settings::{NodePorts, role};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -26,9 +26,9 @@ pub(super) enum State {
 /// A node. Dropping it kills its process.
 pub(super) struct Process {
     pub(super) id: i32,
-    pub(super) port: u16,
+    pub(super) ports: NodePorts,
     log_dir: PathBuf,
-    properties: Vec<(&'static str, String)>,
+    properties: Vec<(String, String)>,
     /// `None` once the process has been waited for, after which its id may be reused.
     child: Option<Child>,
 }
@@ -37,15 +37,20 @@ impl Process {
     /// Returns a node that does not run yet.
     pub(super) fn new(
         id: i32,
-        port: u16,
+        ports: NodePorts,
         log_dir: PathBuf,
-        properties: Vec<(&'static str, String)>,
+        properties: Vec<(String, String)>,
     ) -> Self {
-        Self { id, port, log_dir, properties, child: None }
+        Self { id, ports, log_dir, properties, child: None }
     }
 
+    /// Returns the address for clients.
     pub(super) fn address(&self) -> HostPort {
-        HostPort { host: HOST.to_string(), port: self.port }
+        HostPort { host: HOST.to_string(), port: self.ports.of_clients }
+    }
+
+    pub(super) fn plaintext_address(&self) -> HostPort {
+        HostPort { host: HOST.to_string(), port: self.ports.plaintext }
     }
 
     /// Starts a new process, after killing the previous one. The supervisor's main thread must call
@@ -57,7 +62,7 @@ impl Process {
         command
             .args(self.properties.iter().map(|(key, value)| format!("--override={key}={value}")));
         // The user's overrides and log flags. The last value of a key applies.
-        command.args(env::args_os().skip(2));
+        command.args(env::args_os().skip(2).take_while(|arg| arg != "--"));
         // A signal for the test's process group must not end the node before its data is deleted.
         command.process_group(0);
         self.child = Some(command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn()?);

@@ -1,15 +1,19 @@
-//! The requests with which the supervisor creates topics and checks whether a cluster is ready.
+//! The requests with which the supervisor sets a cluster up, and checks whether it is ready.
 //!
 //! Each check fails with the first condition that is not met. [`Wait`] repeats it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use kraftig_client::{Connection, check};
+use kraftig_client::{Bootstrap, Client, Connection, HostPort, Options, To, check};
 use kraftig_server::net::client::{ClientOptions, SharedSecurity};
+use kraftig_spec::sasl::ScramHash;
 use kraftig_tools_common::output::{Failure, fail};
 use kraftig_wire::Str;
-use kraftig_wire::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
+use kraftig_wire::messages::alter_user_scram_credentials_request::AlterUserScramCredentialsRequest;
+use kraftig_wire::messages::create_topics_request::{
+    CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
+};
 use kraftig_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use kraftig_wire::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
@@ -19,7 +23,9 @@ use kraftig_wire::messages::metadata_response::MetadataResponse;
 use tokio::time::{sleep, timeout};
 
 use super::ports::HOST;
-use super::settings::{Topic, is_broker};
+use super::settings::{Settings, Topic, TopicSetting, is_broker};
+use crate::common::scram::{self, DEFAULT_ITERATIONS};
+use crate::start::secured::{Secured, USER};
 
 /// Timeout of a wait, and of a request.
 const TIMEOUT: Duration = Duration::from_mins(1);
@@ -79,16 +85,51 @@ pub(super) async fn check_node(id: i32, port: u16, cluster_id: &str) -> Result<(
     Ok(())
 }
 
-/// Creates topics through a broker.
-pub(super) async fn create_topics(broker: &Connection, topics: &[Topic]) -> Result<(), Failure> {
+/// Creates the user, if its mechanism is SCRAM. A broker that starts later has it before it serves.
+pub(super) async fn create_user(
+    controllers: Vec<HostPort>,
+    secured: &Secured,
+) -> Result<(), Failure> {
+    let Some((mechanism, password)) = &secured.login else { return Ok(()) };
+    let mut hashes = ScramHash::ALL.into_iter();
+    let Some(hash) = hashes.find(|hash| hash.mechanism() == *mechanism) else { return Ok(()) };
+    let upsertions = vec![scram::upsertion(USER, hash, password, DEFAULT_ITERATIONS)?];
+    let request = AlterUserScramCredentialsRequest { upsertions, deletions: Vec::new() };
+    let client = Client::new(Bootstrap::Controllers(controllers), Options::default());
+    let response = client.send(To::Controller, &request, |response| {
+        response.results.first().map_or(0, |user| user.error_code)
+    });
+    for user in response.await?.results {
+        check(user.error_code, user.error_message.as_ref())
+            .map_err(|error| Failure(format!("Cannot create the user {USER}: {error}")))?;
+    }
+    Ok(())
+}
+
+/// Creates the topics through a broker.
+pub(super) async fn create_topics(
+    broker: &Connection,
+    settings: &Settings<'_>,
+) -> Result<(), Failure> {
+    let configs = |topic: &Topic| {
+        let own = settings.topic_configs.iter().filter(|it| it.topic == topic.name);
+        // The last value of a key applies.
+        let own: BTreeMap<_, _> = own.map(|TopicSetting { key, value, .. }| (key, value)).collect();
+        let config = |(key, value)| CreatableTopicConfig {
+            name: Str::from(key),
+            value: Some(Str::from(value)),
+        };
+        own.into_iter().map(config).collect()
+    };
     let creatable = |topic: &Topic| CreatableTopic {
         name: Str::from(&topic.name),
         num_partitions: topic.partitions.unwrap_or(-1),
         replication_factor: topic.replicas.unwrap_or(-1),
+        configs: configs(topic),
         ..CreatableTopic::default()
     };
     let request = CreateTopicsRequest {
-        topics: topics.iter().map(creatable).collect(),
+        topics: settings.topics.iter().map(creatable).collect(),
         timeout_ms: TIMEOUT.as_millis() as i32,
         validate_only: false,
     };

@@ -6,6 +6,7 @@ use kraftig_client::HostPort;
 use kraftig_tools_common::output::{Failure, fail};
 
 use super::ports::HOST;
+use crate::start::secured::Secured;
 
 /// Above the ids of all brokers.
 const FIRST_CONTROLLER: i32 = 101;
@@ -63,6 +64,32 @@ impl FromStr for Topic {
     }
 }
 
+/// A setting of one topic.
+#[derive(Clone, Debug)]
+pub(super) struct TopicSetting {
+    pub(super) topic: String,
+    pub(super) key: String,
+    pub(super) value: String,
+}
+
+impl FromStr for TopicSetting {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let parts = text.split_once('=').and_then(|(name, it)| Some((name.split_once(':')?, it)));
+        let ((topic, key), value) = parts.ok_or("write it like users:cleanup.policy=compact")?;
+        Ok(Self { topic: topic.to_owned(), key: key.trim().to_owned(), value: value.to_owned() })
+    }
+}
+
+/// The ports of a node. They differ for a broker whose clients need TLS or SASL.
+#[derive(Clone, Copy)]
+pub(super) struct NodePorts {
+    pub(super) of_clients: u16,
+    /// For the other nodes and the supervisor.
+    pub(super) plaintext: u16,
+}
+
 /// Returns whether the node with this id is a controller. The others are brokers.
 pub(super) fn is_controller(id: i32) -> bool {
     id >= FIRST_CONTROLLER
@@ -85,12 +112,21 @@ pub(super) struct Settings<'a> {
     pub(super) first_port: Option<u16>,
     pub(super) console: Option<&'a HostPort>,
     pub(super) topics: &'a [Topic],
+    pub(super) topic_configs: &'a [TopicSetting],
     pub(super) overrides: &'a [(&'a str, &'a str)],
+    pub(super) secured: Secured,
 }
 
 impl Settings<'_> {
-    /// Fails if an override has a reserved key.
+    /// Fails if an override has a reserved key, or a setting has no topic.
     pub(super) fn check(&self) -> Result<(), Failure> {
+        let lacks_topic =
+            |it: &&TopicSetting| self.topics.iter().all(|topic| topic.name != it.topic);
+        if let Some(TopicSetting { topic, key, .. }) = self.topic_configs.iter().find(lacks_topic) {
+            return fail(format!(
+                "--topic-config {topic}:{key}: the cluster has no such topic. Add --topic {topic}."
+            ));
+        }
         match self.overrides.iter().find(|(key, _)| RESERVED_KEYS.contains(key)) {
             Some((key, _)) => fail(format!(
                 "--override {key}: kraftig dev sets this key for each node of a cluster. Remove the flag."
@@ -113,14 +149,30 @@ impl Settings<'_> {
         ids.map(|id| Ok((id, port(id)?))).collect()
     }
 
+    /// Returns whether a node has a second listener, which is that of its clients.
+    pub(super) fn is_secured(&self, id: i32) -> bool {
+        is_broker(id) && self.secured.protocol() != "PLAINTEXT"
+    }
+
     /// Returns the keys of a node, without the overrides. `ports` has the port of each id.
     pub(super) fn properties(
         &self,
         id: i32,
-        port: u16,
+        own: NodePorts,
         ports: &[(i32, u16)],
-    ) -> Vec<(&'static str, String)> {
+    ) -> Vec<(String, String)> {
         let listener = if is_controller(id) { "CONTROLLER" } else { "PLAINTEXT" };
+        let mut listeners = vec![format!("{listener}://{HOST}:{}", own.plaintext)];
+        let mut of_security = Vec::new();
+        if self.is_secured(id) {
+            let protocol = self.secured.protocol();
+            listeners.push(format!("{protocol}://{HOST}:{}", own.of_clients));
+            of_security = self.secured.properties();
+            of_security.push((
+                "listener.security.protocol.map".to_owned(),
+                format!("CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,{protocol}:{protocol}"),
+            ));
+        }
         let voters = ports.iter().filter(|(voter, _)| is_controller(*voter));
         let voters: Vec<_> = voters.map(|(voter, port)| format!("{voter}@{HOST}:{port}")).collect();
         let replicas = self.brokers.min(MAX_DEFAULT_REPLICAS);
@@ -129,7 +181,7 @@ impl Settings<'_> {
         let mut properties = vec![
             ("node.id", id.to_string()),
             ("process.roles", role(id).to_owned()),
-            ("listeners", format!("{listener}://{HOST}:{port}")),
+            ("listeners", listeners.join(",")),
             ("controller.quorum.voters", voters.join(",")),
             ("default.replication.factor", replicas.to_string()),
             ("min.insync.replicas", min_in_sync.to_string()),
@@ -143,7 +195,7 @@ impl Settings<'_> {
             // By default, the first election begins after more than a second.
             properties.push(("controller.quorum.election.timeout.ms", "200".to_owned()));
         }
-        properties
+        properties.into_iter().map(|(key, it)| (key.to_owned(), it)).chain(of_security).collect()
     }
 }
 
@@ -172,9 +224,12 @@ mod tests {
                 first_port: None,
                 console: None,
                 topics: &[],
+                topic_configs: &[],
                 overrides: &[],
+                secured: Secured::default(),
             };
-            let properties = settings.properties(1, 9092, &[(1, 9092), (101, 9093)]);
+            let own = NodePorts { of_clients: 9092, plaintext: 9092 };
+            let properties = settings.properties(1, own, &[(1, 9092), (101, 9093)]);
             for keys in [
                 ["default.replication.factor", "min.insync.replicas"],
                 ["offsets.topic.replication.factor", "min.insync.replicas"],

@@ -1,7 +1,6 @@
 //! `kraftig quickstart`: creates and runs a node for clients with one command.
 
 mod instructions;
-mod secured;
 mod tiered;
 
 use std::error::Error as _;
@@ -17,14 +16,18 @@ use kraftig_log::meta_properties::{self, random_uuid};
 use kraftig_server::ServerOptions;
 use kraftig_server::config::{Config, HostPort, SecurityProtocol, escape, parse_properties};
 use kraftig_server::net::Bound;
+use kraftig_spec::sasl::Mechanism;
 use kraftig_tools_common::client::address;
 use kraftig_tools_common::logging::Logging;
 use kraftig_tools_common::output::{Failure, Output, fail};
 
+use super::secured::{self, Secured};
 use crate::kafka::server;
 use crate::kafka::storage::NewNode;
 use crate::operate::console::{self, Cluster};
-use secured::Secured;
+
+/// The listener of `--tls`, with the name of its protocol.
+const SECURED: &str = "SASL_SSL";
 
 #[derive(Args)]
 pub(crate) struct Quickstart {
@@ -84,7 +87,8 @@ impl Quickstart {
         }
         let config = if is_new {
             let host = self.host.as_deref().unwrap_or(LOCAL);
-            let secured = self.tls.then(|| Secured::create(host)).transpose()?;
+            let create = || Secured::create(Some(host), Some(Mechanism::Plain));
+            let secured = self.tls.then(create).transpose()?;
             let port = self.port.unwrap_or(DEFAULT_PORT);
             let mut text = properties(utf8(&dir)?, host, port, secured.as_ref());
             if self.tiered {
@@ -97,7 +101,7 @@ impl Quickstart {
             check_free(&config)?;
             format(&dir, &file, &text, &config)?;
             if let Some(secured) = secured {
-                secured.write(&dir)?;
+                secured.write(&dir, None)?;
             }
             config
         } else {
@@ -150,7 +154,7 @@ impl Quickstart {
         let (host, port) =
             before.map_or((LOCAL, DEFAULT_PORT), |one| (one.host.as_str(), one.port));
         let host = self.host.as_deref().unwrap_or(host);
-        let listener = if is_secured { secured::LISTENER } else { PLAINTEXT };
+        let listener = if is_secured { SECURED } else { PLAINTEXT };
         overrides.extend(addresses(listener, host, self.port.unwrap_or(port)));
         Ok(Config::load(file, &overrides)?)
     }
@@ -283,10 +287,18 @@ fn properties(dir: &str, host: &str, port: u16, secured: Option<&Secured>) -> St
     };
     line("process.roles", "broker,controller");
     line("node.id", "1");
-    let listener = if secured.is_some() { secured::LISTENER } else { PLAINTEXT };
+    let listener = if secured.is_some() { SECURED } else { PLAINTEXT };
     let of_listener = secured.map(Secured::properties).unwrap_or_default();
     for (key, value) in addresses(listener, host, port).into_iter().chain(of_listener) {
         line(&key, &value);
+    }
+    if secured.is_some() {
+        line(
+            "listener.security.protocol.map",
+            &format!("CONTROLLER:PLAINTEXT,{SECURED}:{SECURED}"),
+        );
+        line("inter.broker.listener.name", SECURED);
+        line("sasl.mechanism.inter.broker.protocol", "PLAIN");
     }
     line("controller.listener.names", "CONTROLLER");
     line("log.dirs", dir);

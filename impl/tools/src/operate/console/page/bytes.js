@@ -9,6 +9,8 @@ import { asFloat, asInteger, readings, view } from "./numbers.js";
 const MAX_INDENT = 20;
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s"{}[\],:]+/g;
 const CONTROL = /[^\P{Cc}\t\n\r]/u;
+/** An escaped backslash, or the escapes of characters beyond ASCII. */
+const ESCAPES = /\\\\|(?:\\u(?!00[0-9])[0-9a-f]{4})+/gi;
 const HEX_LINE_BYTES = 16;
 /** The bytes of a block of 1,024 lines. The browser lays out only the blocks that are visible. */
 const HEX_BLOCK_BYTES = 1024 * HEX_LINE_BYTES;
@@ -48,6 +50,32 @@ function isJson(text) {
   } catch {
     return false;
   }
+}
+
+/**
+ * Replaces `\u00fc` in JSON by its letter. The result has the same value.
+ * @param {string} json
+ */
+function unescaped(json) {
+  return json.replace(ESCAPES, (escapes) => {
+    const text = JSON.parse(`"${escapes.toLowerCase()}"`);
+    return text === "\\" || /\p{Surrogate}/u.test(text) ? escapes : text;
+  });
+}
+
+/**
+ * Returns whether a few bytes are a message of Protobuf, with its fields in their order.
+ * @param {Uint8Array} bytes
+ */
+function fitsProtobuf(bytes) {
+  let [at, field] = [0, 1];
+  while (at < bytes.length && bytes[at] >> 3 >= field && bytes[at] < 0x80) {
+    const type = bytes[at] & 7;
+    field = bytes[at++] >> 3;
+    const varint = bytes.subarray(at).findIndex((byte) => byte < 0x80) + 1 || NaN;
+    at += { 0: varint, 2: 1 + bytes[at], 5: 4 }[type] ?? NaN;
+  }
+  return at === bytes.length;
 }
 
 /** @param {Uint8Array} bytes */
@@ -128,7 +156,7 @@ function interpret(bytes, isCut, format) {
   if (format === "float") return { number: asFloat(bytes) };
   const number = format === "auto" && readings(bytes).at(0);
   // Many a Long fits the framing, such as every timestamp.
-  if (number && isBinary(toText(bytes, isCut))) return { number };
+  if (number && isBinary(toText(bytes, isCut)) && !fitsProtobuf(bytes)) return { number };
   return { schema: unframe(bytes, isCut, format) };
 }
 
@@ -154,7 +182,8 @@ export function preview(field, format) {
   const shown = schema?.payload ?? bytes;
   const text = toText(shown, isCut);
   const isHex = schema ? !schema.hasJson : needsHex(text, format);
-  return { text: (isHex ? toHex(shown) : text) + (isCut ? "…" : ""), schema };
+  const readable = format !== "text" && /^\s*[{["]/.test(text) ? unescaped(text) : text;
+  return { text: (isHex ? toHex(shown) : readable) + (isCut ? "…" : ""), schema };
 }
 
 /**
@@ -190,6 +219,6 @@ export function render(bytes, isWhole, format, maxLength) {
     return { kind: "hex", blocks: hexDump(bytes.subarray(0, maxLength)), isCut };
   }
   const kind = format !== "text" && isJson(text) ? "JSON" : "text";
-  const whole = kind === "JSON" ? indent(text, maxLength) : text;
+  const whole = kind === "JSON" ? unescaped(indent(text, maxLength)) : text;
   return { kind, blocks: [whole.slice(0, maxLength)], isCut: whole.length > maxLength };
 }

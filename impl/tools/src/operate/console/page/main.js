@@ -5,6 +5,7 @@ import { showBroker } from "./broker.js";
 import { element, update, visible } from "./dom.js";
 import { count } from "./format.js";
 import { showGroup, showGroups } from "./groups.js";
+import { showHelp } from "./help.js";
 import { showOverview } from "./overview.js";
 import { showRecords } from "./records.js";
 import { showTimeline } from "./timeline.js";
@@ -15,6 +16,7 @@ import { badge, card, empty } from "./widgets.js";
 const PAGES = new Map([
   ["", { section: "overview", show: showOverview }],
   ["broker", { section: "overview", show: showBroker }],
+  ["help", { section: "overview", show: showHelp }],
   ["topics", { section: "topics", show: showTopics }],
   ["records", { section: "topics", show: showRecords }],
   ["partitions", { section: "topics", show: showPartitions }],

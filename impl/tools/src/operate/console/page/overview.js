@@ -5,7 +5,7 @@ import { element } from "./dom.js";
 import { count, dateTime, duration, known, number, size, time, version } from "./format.js";
 import { plot } from "./plot.js";
 import { GROUP_COLUMNS, TOPIC_COLUMNS, nodeBadge, titled } from "./widgets.js";
-import { badge, card, empty, note, omitted, table, topicLink } from "./widgets.js";
+import { badge, card, empty, groupLink, note, omitted, table, topicLink } from "./widgets.js";
 
 /** @typedef {import("./widgets.js").Column} Column */
 
@@ -140,11 +140,24 @@ function summary({ clusterId, brokers, partitions, topics, internalTopics, group
   return facts.filter(Boolean).join(" · ");
 }
 
-/** @param {{sentence: string, command: string, help: string, consequence: boolean}} finding */
-function finding({ sentence, command, help, consequence }) {
+/**
+ * @typedef {object} Finding
+ * @property {string} sentence
+ * @property {string} command
+ * @property {string} help A link to the manual.
+ * @property {boolean} consequence
+ * @property {string[]} topics
+ * @property {string[]} groups
+ */
+
+/** @param {Finding} finding */
+function finding({ sentence, command, help, consequence, topics, groups }) {
+  const links = [...topics.map(topicLink), ...groups.map(groupLink)];
   const text = element("p", {}, sentence);
-  if (consequence) return element("li.consequence", {}, text);
-  return element("li", {}, text, element("code.command", {}, command), element("span.help", {}, `See ${help}`));
+  const subjects = links.length > 0 && element("div.subjects", {}, links);
+  if (consequence) return element("li.consequence", {}, text, subjects);
+  const remedy = element("a.help", { href: href("help", { section: help.split("#")[1] }) }, "What to do");
+  return element("li", {}, text, subjects, element("code.command", {}, command), remedy);
 }
 
 /** @param {any} disk */

@@ -12,9 +12,11 @@ import { known, number } from "./format.js";
  * @typedef {object} Column
  * @property {string} title
  * @property {(row: any) => Content} cell
- * @property {"number" | "name"} [kind] Numbers are aligned right. Long names are cut.
+ * @property {"number" | "name"} [kind] Numbers are aligned right. Long names wrap.
  * @property {string} [sort] The parameter `sort` that orders the rows by this column.
  */
+
+const MAX_NAME_LENGTH = 250;
 
 /**
  * @param {Content} title
@@ -130,16 +132,30 @@ export function filterInput(page, refresh) {
 }
 
 /**
+ * Omits the middle of a name that is longer than that of any topic.
+ * @param {string} name
+ */
+function shortened(name) {
+  const half = MAX_NAME_LENGTH / 2;
+  return name.length > MAX_NAME_LENGTH ? `${name.slice(0, half)}…${name.slice(-half)}` : name;
+}
+
+/**
  * Returns a text that may be cut, with a tooltip that has all of it.
  * @param {string | null} text
  */
 export function titled(text) {
-  return element("span", { title: text }, known(text));
+  return element("span", { title: text }, shortened(known(text)));
 }
 
 /** @param {string} name */
 export function topicLink(name) {
   return element("a", { href: href("records", { topic: name }), title: name }, name);
+}
+
+/** @param {string} id */
+export function groupLink(id) {
+  return element("a", { href: href("group", { group: id }), title: id }, shortened(id) || '""');
 }
 
 /** @type {Record<string, [Tone, string]>} */
@@ -175,9 +191,10 @@ export function partitionBadge(state) {
   return badge(...PARTITION_STATES[state]);
 }
 
-/** @param {{state: string, stuck: boolean}} group */
-export function groupBadge({ state, stuck }) {
+/** @param {{state: string, stuck: boolean, behind: boolean}} group */
+export function groupBadge({ state, stuck, behind }) {
   if (stuck) return badge("bad", "stuck");
+  if (behind) return badge("doubt", "behind");
   if (state === "Stable") return badge("good", "stable");
   const words = state.replace(/(?<=.)[A-Z]/g, " $&").toLowerCase();
   return badge(state === "Empty" ? "plain" : "doubt", words);
@@ -214,7 +231,7 @@ export const GROUP_COLUMNS = [
     title: "Group",
     kind: "name",
     sort: "name",
-    cell: ({ id }) => element("a", { href: href("group", { group: id }), title: id }, id || '""'),
+    cell: ({ id }) => groupLink(id),
   },
   { title: "State", cell: groupBadge },
   { title: "Members", kind: "number", sort: "members", cell: (group) => number(group.members) },

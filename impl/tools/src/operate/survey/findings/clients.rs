@@ -28,7 +28,7 @@ pub(super) fn findings(survey: &Survey, limits: Limits, commands: &Commands<'_>)
     }
     findings.extend(survey.hanging_transactions.iter().flatten().map(|it| hanging(it, commands)));
     let late = survey.groups.iter().filter(|group| group.behind);
-    findings.extend(late.map(|group| behind(survey, group, limits, commands)));
+    findings.extend(late.map(|it| behind(survey, it, limits, commands).about_groups([&*it.id])));
     let note = |kind, what, applies| note(survey, commands, kind, what, applies);
     let notes = [
         note(Kind::GroupWithoutMembers, "unread records, but no members", |group| {
@@ -124,7 +124,7 @@ fn hanging(it: &HangingTransaction, commands: &Commands<'_>) -> Finding {
     );
     let place = format!("--topic {} --partition {}", quoted(&it.topic), it.partition);
     let command = commands.tool("transactions", &format!("find-hanging {place}"));
-    Finding::new(Kind::TransactionHanging, sentence, command)
+    Finding::new(Kind::TransactionHanging, sentence, command).about_topics([&*it.topic])
 }
 
 fn behind(survey: &Survey, group: &Group, limits: Limits, commands: &Commands<'_>) -> Finding {
@@ -154,5 +154,7 @@ fn note(
     let groups = || survey.groups.iter().filter(|group| applies(group));
     let names: Vec<String> = groups().map(name).collect();
     let (who, verb) = (subject("Group", &names), choose(names.len(), "has", "have"));
-    Some(Finding::new(kind, format!("{who} {verb} {what}."), describe(groups().next()?, commands)))
+    let command = describe(groups().next()?, commands);
+    let note = Finding::new(kind, format!("{who} {verb} {what}."), command);
+    Some(note.about_groups(groups().map(|group| &*group.id)))
 }

@@ -6,6 +6,9 @@ use serde::Serialize;
 
 use super::Kind;
 
+/// Maximum number of topics, and of groups, that a finding lists for links.
+const MAX_NAMES: usize = 3;
+
 /// A problem or a note.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Finding {
@@ -17,6 +20,10 @@ pub(crate) struct Finding {
     pub(crate) help: &'static str,
     /// Whether it follows from earlier problems. It then has the command of the last of these.
     pub(crate) consequence: bool,
+    /// The first topics that it concerns.
+    topics: Vec<String>,
+    /// The first groups that it concerns.
+    groups: Vec<String>,
     /// What to do. [`arrange`] adds it to the sentence, unless that is a consequence.
     #[serde(skip)]
     advice: Option<String>,
@@ -28,7 +35,26 @@ pub(crate) struct Finding {
 impl Finding {
     pub(crate) fn new(kind: Kind, sentence: String, command: String) -> Self {
         let (help, nodes) = (kind.help(), BTreeSet::new());
-        Self { kind, sentence, command, help, consequence: false, advice: None, nodes }
+        let (topics, groups) = (Vec::new(), Vec::new());
+        Self {
+            kind,
+            sentence,
+            command,
+            help,
+            consequence: false,
+            topics,
+            groups,
+            advice: None,
+            nodes,
+        }
+    }
+
+    pub(crate) fn about_topics<'a>(self, names: impl IntoIterator<Item = &'a str>) -> Self {
+        Self { topics: first_distinct(names), ..self }
+    }
+
+    pub(crate) fn about_groups<'a>(self, ids: impl IntoIterator<Item = &'a str>) -> Self {
+        Self { groups: first_distinct(ids), ..self }
     }
 
     pub(crate) fn with_advice(self, advice: impl Into<String>) -> Self {
@@ -48,6 +74,11 @@ impl Finding {
     pub(super) fn concerns_any(&self, nodes: &[i32]) -> bool {
         self.nodes.iter().flatten().any(|id| nodes.contains(id))
     }
+}
+
+fn first_distinct<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+    let mut seen = BTreeSet::new();
+    names.into_iter().filter(|name| seen.insert(*name)).take(MAX_NAMES).map(str::to_owned).collect()
 }
 
 /// Sorts findings by their kinds, but each consequence after the last of its causes.

@@ -83,6 +83,13 @@ pub(super) fn no_contact(
         effect.consequence = true;
         return vec![cause, effect];
     }
+    if let Some((at, why)) = failures.iter().find_map(|(at, why)| Some((at, why.failed_login()?))) {
+        let sentence = format!("The login at {at} fails: {}.", why.trim_end_matches('.'));
+        let command = commands.at_any_node("cluster cluster-id", "");
+        let mut finding = Finding::new(Kind::NoBroker, sentence, command);
+        finding.help = "docs/troubleshooting.md#logins-fail";
+        return vec![finding];
+    }
     let reasons = list(failures.iter().map(|(address, why)| format!("{address} {why}")));
     let sentence = details.unwrap_or_else(|| format!("No {role} responds: {reasons}"));
     let (advice, command) = if failures.iter().all(|(_, why)| why.is_refused()) {

@@ -51,7 +51,8 @@ fn failing(
     };
     let names = list(affected.iter().map(|(topic, it)| format!("{}-{}", topic.name, it.index)));
     let (number, verb) = (count(affected.len(), "partition"), choose(affected.len(), "is", "are"));
-    let finding = Finding::new(kind, format!("{number} {verb} {what}: {names}."), command);
+    let finding = Finding::new(kind, format!("{number} {verb} {what}: {names}."), command)
+        .about_topics(affected.iter().map(|(topic, _)| &*topic.name));
     let depends_on_leader = matches!(kind, Kind::PartitionsOffline | Kind::PartitionsUnreadable);
     let suspects = |partition: &Partition| match partition.leader {
         Some(leader) if depends_on_leader => vec![leader],
@@ -79,11 +80,14 @@ fn single_replicas(survey: &Survey, commands: &Commands<'_>) -> Option<Finding> 
     let sentence = format!("{who} {verb} only one replica, so a failed disk loses records.");
     let factor = survey.brokers.len().min(SAFE_REPLICAS);
     let arguments = format!("--topic={first} --replication-factor {factor}");
-    Some(Finding::new(
-        Kind::SingleReplicas,
-        sentence,
-        commands.tool("cluster replicate", &arguments),
-    ))
+    Some(
+        Finding::new(
+            Kind::SingleReplicas,
+            sentence,
+            commands.tool("cluster replicate", &arguments),
+        )
+        .about_topics(names),
+    )
 }
 
 fn moving(survey: &Survey, commands: &Commands<'_>) -> Option<Finding> {
@@ -91,9 +95,8 @@ fn moving(survey: &Survey, commands: &Commands<'_>) -> Option<Finding> {
     let names = list(moving.iter().map(|it| format!("{}-{}", it.topic, it.partition)));
     let (number, verb) = (count(moving.len(), "partition"), choose(moving.len(), "is", "are"));
     let sentence = format!("{number} {verb} moving to other brokers: {names}.");
-    Some(Finding::new(
-        Kind::Reassignments,
-        sentence,
-        commands.tool("reassign-partitions", "--list"),
-    ))
+    Some(
+        Finding::new(Kind::Reassignments, sentence, commands.tool("reassign-partitions", "--list"))
+            .about_topics(moving.iter().map(|it| &*it.topic)),
+    )
 }

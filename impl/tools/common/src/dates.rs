@@ -5,7 +5,7 @@ use time::{Date, Month};
 
 /// Parses `YYYY-MM-DDThh:mm:ss.sss` with an optional time zone, which is UTC by default. Returns
 /// milliseconds since 1970.
-pub(super) fn parse_date(text: &str) -> Result<i64, String> {
+pub fn parse_date(text: &str) -> Result<i64, String> {
     let pattern = r"^([0-9]{4})-([0-9]{1,2})-([0-9]{1,2})T([0-9]{1,2}):([0-9]{1,2}):([0-9]{1,2})(?:\.([0-9]{1,3}))?(?:Z|([+-][0-9]{2}):?([0-9]{2})?)?$";
     // As in Java, the digits after the period are a number of milliseconds.
     let wrong =
@@ -24,7 +24,7 @@ pub(super) fn parse_date(text: &str) -> Result<i64, String> {
 }
 
 /// Parses `PnDTnHnMnS` and returns milliseconds.
-pub(super) fn parse_duration(text: &str) -> Result<i64, String> {
+pub fn parse_duration(text: &str) -> Result<i64, String> {
     kraftig_client::parse_duration(text)
         .ok_or_else(|| "write it as PnDTnHnMnS, for example P7D or PT1H30M".to_owned())
 }
