@@ -81,7 +81,7 @@ def test_exit_statuses_are_those_of_a_shell(command, status, tmp_path):
     assert not list((tmp_path / "place").iterdir())
 
 
-@pytest.mark.parametrize(("name", "status", "stubborn"), [("SIGINT", 130, []), ("SIGTERM", 143, ["yes"]), ("SIGKILL", -9, []), ("SIGKILL", -9, ["yes"])])
+@pytest.mark.parametrize(("name", "status", "stubborn"), [("SIGINT", -2, []), ("SIGTERM", 143, ["yes"]), ("SIGKILL", -9, []), ("SIGKILL", -9, ["yes"])])
 def test_nothing_remains_after_a_signal(name, status, stubborn, tmp_path):
     process = start(sys.executable, "-c", FAMILY, *stubborn)
     ids = process.stdout.readline().split()
@@ -90,6 +90,28 @@ def test_nothing_remains_after_a_signal(name, status, stubborn, tmp_path):
     assert process.wait(LIMIT_S) == status
     until("all processes have ended", lambda: all(map(has_ended, ids)))
     assert not list((tmp_path / "place").iterdir())
+
+
+@pytest.mark.parametrize("end", ["typed", "SIGTERM", "SIGKILL"])
+def test_on_a_terminal_only_the_processes_of_the_command_end(end, tmp_path):
+    screen, terminal = pty.openpty()
+    # A child in the background of a script ignores Ctrl-C.
+    inner = 'sleep 3600 & echo $PPID $$ $!; wait'
+    script = '"$0" dev -- sh -c "$1" | (cat; echo piped); echo next'
+    process = subprocess.Popen(["setsid", "--ctty", "bash", "-c", script.replace(" | (cat; echo piped)", "") if end == "typed" else script, KRAFTIG, inner],
+                               stdin=terminal, stdout=subprocess.PIPE, text=True)
+    kill_at_end(process)
+    ids = process.stdout.readline().split()
+    assert len(ids) == 3
+    if end == "typed":
+        os.write(screen, b"\x03")
+    else:
+        os.kill(int(ids[0]), signal.Signals[end])
+    until("all processes have ended", lambda: all(map(has_ended, ids)))
+    assert process.stdout.read() == ("" if end == "typed" else "piped\nnext\n")
+    until("the data is deleted", lambda: not list((tmp_path / "place").iterdir()))
+    os.close(screen)
+    os.close(terminal)
 
 
 def test_on_a_terminal_the_command_reads_and_gets_each_signal_once():

@@ -5,6 +5,7 @@ import json
 import os
 import pty
 import re
+import select
 import shlex
 import signal
 import subprocess
@@ -106,7 +107,9 @@ def test_the_partition_of_a_line_applies():
     text = lines(*({"key": "k", "partition": index, "value": None} for index in range(6)))
     assert tools("produce t --json", text) == ("", "")
     assert sorted(tools.records("t", "partition")) == [(index,) for index in range(6)]
-    assert tools("produce keyed --json --ignore partition", text) == ("", "")
+    assert tools("produce keyed --json --ignore partition", text) == tools("produce keyed --json -k k", text) == ("", "")
+    assert "librdkafka" in tools("produce keyed -k k --tombstone")[1]
+    assert tools("produce t -k k -p 0 --tombstone") == ("", "")
     assert tools("console-producer --topic kafka --json", text)[1].count("parse.partition") == 1
     assert len({*tools.records("keyed", "partition"), *tools.records("kafka", "partition")}) == 1
 
@@ -114,13 +117,22 @@ def test_the_partition_of_a_line_applies():
 def test_tombstones_and_files(tmp_path):
     tools = Tools()
     (file := tmp_path / "file").write_bytes(b"\xff\xfea\r\n\nb\n")
-    tools("produce t -k a --tombstone", "not read")
+    assert tools("produce t -k a --tombstone", "not read") == ("", "")
+    assert "only once" in tools("produce t --file - --file -", status=1)[1]
     tools("produce t -K : -Z", "b:\n\nc:1\r\n\r\n")
     tools("produce t -K :", "d:")
     tools(f"produce t -k e --file {file} --file -", "x\ny\n")
     assert "Cannot read" in tools(f"produce t --file {file} --file {tmp_path}/missing", status=1)[1]
     expected = [("a", None), ("b", None), ("c", "1"), ("d", ""), ("e", {"base64": "//5hDQoKYgo="}), ("e", "x\ny\n")]
     assert tools.records("t", "key", "value") == expected
+
+
+def test_lines_that_may_be_misread_are_reported():
+    tools = Tools(topics=["t"])
+    assert tools("produce t", "a\r\nb\r\n") == ("", "")
+    for text in ("a\nb\rc\r", b"a\n\0\0\n\0"):
+        assert re.fullmatch(r"Warning: Line 2 contains .* --file -.\n", tools("produce t", text)[1])
+    assert "written before the error: 1." in tools("produce t -K :", "a:1\nb\nc:3\n", status=1)[1]
 
 
 def test_a_large_record_is_named_with_its_cure():
@@ -155,7 +167,8 @@ def test_a_timestamp_beyond_the_retention_is_reported():
     old = lines(*({"key": "k", "value": "v", "timestamp": int(time.time() - days * 86400) * 1000} for days in (6, 8, 9)))
     assert re.fullmatch(r"Warning: Line 2 is older than retention.ms=604800000 of t, .*\n", tools("produce t --json", old)[1])
     assert tools("produce kept --json", old)[1] == tools("produce now --json --ignore timestamp", old)[1] == ""
-    assert len(tools.records("now --since 1h")) == 3
+    assert tools("produce now --json --ignore partition,timestamp", old)[1] == ""
+    assert len(tools.records("now --since 1h")) == 6
 
 
 def test_a_start_and_a_count(tmp_path):
@@ -167,10 +180,21 @@ def test_a_start_and_a_count(tmp_path):
     }.items():
         assert tools(f"consume t {flags}") == ("".join(f"{value}\n" for value in values), ""), flags
     assert "read as UTC" in tools("consume t --since 2023-11-14")[1]
-    assert tools("consume t -o 4", status=1)[1] == "Cannot read t-1: The log ends before offset 4.\n"
+    assert tools("consume t -o 4", status=1)[1] == "Cannot read t-1: The log ends before offset 4. -p selects a partition.\n"
     (tmp_path / "file").write_text('{"version":1,"partitions":[{"topic":"t","partition":0,"offset":2}]}')
     tools(f"delete-records --offset-json-file {tmp_path}/file")
     assert tools("consume t -p 0 -o 1") == ("4\n6\n", "Warning: t-0 has no records before offset 2.\n")
+
+
+def test_all_records_of_an_awaited_topic_are_new():
+    tools = Tools()
+    process = tools.start("consume t --follow --last 0")
+    assert "does not exist. Waiting" in process.stderr.readline()
+    process.send_signal(signal.SIGSTOP)
+    tools("produce t", "a")
+    process.send_signal(signal.SIGCONT)
+    until("the record is printed", lambda: select.select([process.stdout], [], [], 0)[0])
+    assert process.stdout.readline() == "a\n"
 
 
 def test_following_waits_for_the_topic_and_counts_on():
@@ -211,13 +235,18 @@ def test_a_partition_without_a_leader_delays_no_other(fault, tmp_path):
     tools = Tools(2, settings={"broker.session.timeout.ms": 3_600_000})
     tools("topics --create --topic t --replica-assignment 1,2")
     tools.cluster.wait()
-    tools("produce t --json", lines({"value": "late", "partition": 0}, {"value": "early", "partition": 1}))
+    old = {"value": "old", "partition": 0, "timestamp": int(time.time() - 7200) * 1000}
+    tools("produce t --json", lines(old, {"value": "late", "partition": 0}, {"value": "early", "partition": 1}))
     getattr(tools.cluster, fault)(1)
     (tmp_path / "client").write_text(PATIENT)
-    reading, following = (tools.start(f"consume t -c {tmp_path}/client {flag}") for flag in ("", "--follow"))
-    assert reading.stdout.readline() == following.stdout.readline() == "early\n"
+    reading, following = (tools.start(f"consume t -c {tmp_path}/client {flag}") for flag in ("--since 1h", "--since 1h --follow"))
+    everything = tools.start(f"consume t -c {tmp_path}/client --follow")
+    assert reading.stdout.readline() == following.stdout.readline() == everything.stdout.readline() == "early\n"
+    tools("produce t -p 1", "new")
+    assert following.stdout.readline() == everything.stdout.readline() == "new\n"
     (tools.cluster.restart if fault == "stop" else tools.cluster.resume)(1)
     assert reading.stdout.readline() == following.stdout.readline() == "late\n"
+    assert everything.stdout.readline() == "old\n"
     assert reading.wait(LIMIT_S) == 0 and "No leader responds for t-0." in reading.stderr.read()
 
 

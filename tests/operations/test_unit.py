@@ -26,7 +26,7 @@ def test_a_temporary_log_directory_is_reported(tmp_path):
         assert ("deletes old files" in log) == is_reported
 
 
-@pytest.mark.parametrize(("previous", "drop_in", "mode"), [("", "", 0o640), ("0.2.0", "Nice=1", 0o640), ("0.2.0", "User=kafka", 0o644)])
+@pytest.mark.parametrize(("previous", "drop_in", "mode"), [("", "", 0o640), ("0.2.0", "User=kraftig", 0o640), ("0.2.0", "User=kafka", 0o644)])
 def test_only_the_node_may_read_its_settings(previous, drop_in, mode, tmp_path):
     files = {"etc/kraftig/server.properties": "", "etc/systemd/system/kraftig.service.d/own.conf": f"[Service]\n{drop_in}\n"}
     files |= {f"bin/{name}": f'#!/bin/sh\necho {name} "$@"\n' for name in ("getent", "useradd", "systemctl", "chgrp")}
@@ -38,3 +38,4 @@ def test_only_the_node_may_read_its_settings(previous, drop_in, mode, tmp_path):
     env = {"DPKG_ROOT": str(tmp_path), "PATH": f"{tmp_path}/bin:{os.environ['PATH']}"}
     calls = run("sh", DEBIAN / "postinst", "configure", previous, env=env).stdout
     assert ((tmp_path / "etc/kraftig/server.properties").stat().st_mode & 0o777, "chgrp kraftig" in calls) == (mode, mode == 0o640)
+    assert ("another user" in calls) == (mode != 0o640)

@@ -325,7 +325,8 @@ impl Client {
             }
         }
         // The request then fails with the advice for a controller's port.
-        if let Some(peer) = controller.filter(|peer| addresses.last() == Some(&peer.address)) {
+        let is_cause = |peer: &Peer| failures.is_empty() || addresses.last() == Some(&peer.address);
+        if let Some(peer) = controller.filter(is_cause) {
             return Ok(peer);
         }
         failures.sort_by_key(|(failed, _)| addresses.iter().position(|it| it == failed));

@@ -30,8 +30,8 @@ use portable as native;
 pub use memory::{anonymous_memory, memory_limit};
 pub(crate) use portable::set_buffer_size;
 pub use portable::{
-    end_on_signals_as_first_process, is_from_terminal, is_signal_ignored, mark_signals_handled,
-    note_senders_of,
+    end_by_signal, end_on_signals_as_first_process, is_from_terminal, is_signal_ignored,
+    mark_signals_handled, note_senders_of,
 };
 
 /// The environment variable that selects the portable functions if it is `1`.

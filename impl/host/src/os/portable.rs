@@ -204,6 +204,17 @@ pub fn mark_signals_handled() {
     ARE_SIGNALS_HANDLED.store(true, Ordering::Relaxed);
 }
 
+/// Ends this process as if it had no handler for the signal. Returns in the first process of a
+/// container, which such a signal does not reach.
+#[allow(unsafe_code, reason = "rustix lacks these calls")]
+pub fn end_by_signal(number: i32) {
+    // SAFETY: the default action runs no code of this program.
+    unsafe {
+        libc::signal(number, libc::SIG_DFL);
+        libc::raise(number);
+    }
+}
+
 /// Whether a process has sent the last SIGINT or SIGQUIT.
 static HAS_SENDER: AtomicBool = AtomicBool::new(false);
 

@@ -199,7 +199,8 @@ fn find_cluster(
         && connection::are_disjoint(used, &servers)
     {
         warnings.push(format!(
-            "Ignoring bootstrap.servers={servers}, because {BOOTSTRAP_SERVER} is {used}."
+            "Ignoring bootstrap.servers={servers}, because {BOOTSTRAP_SERVER} is {used}. To \
+             contact the former, add -b {servers}."
         ));
     }
     if !call.has_default_address() {

@@ -181,6 +181,7 @@ fn json_keeps_every_byte() {
     ];
     let mut text = records.each_ref().map(Value::to_string).join("\n\n");
     for topic in ["original", "copy"] {
+        node.run(&format!("topics --create --topic {topic} --config retention.ms=-1"));
         assert_eq!(produce(&node, &format!("--topic {topic} --json"), &text), (String::new(), 0));
         let read = format!("console-consumer --topic {topic} --from-beginning --max-messages 3");
         text = node.run(&format!("{read} --json --consumer-property client.id=old-flag")).0;

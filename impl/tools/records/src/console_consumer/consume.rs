@@ -44,7 +44,8 @@ pub struct Consume {
     #[arg(long, value_name = "COUNT", value_parser = value_parser!(u32).range(0..=MAX_LAST))]
     last: Option<u32>,
     /// Start each partition at its first record of at most this age (30s, 10m, 1h30m, 7d), or from
-    /// this date on (2026-01-31, 2026-01-31T08:00Z). Without a time zone, that is UTC
+    /// this date on (2026-01-31, 2026-01-31T08:00Z, or a timestamp of --json). Without a time
+    /// zone, that is UTC
     #[arg(long, value_name = "AGE|DATE")]
     since: Option<Since>,
     /// Start each partition at this offset
@@ -103,7 +104,7 @@ impl Consume {
         let late_start = match (last, first) {
             _ if !self.follow => None,
             (Some(0), _) => Some(Start::Latest),
-            (None, First::Earliest) => Some(Start::Earliest),
+            (None, First::Earliest | First::Time(_)) => Some(Start::Earliest),
             (None, First::Offset(offset)) => Some(Start::At(offset)),
             _ => None,
         };
@@ -137,8 +138,10 @@ impl Consume {
         let ends = finished.into_iter().map(|(partition, log)| (partition, Start::At(log.end)));
         let others = lookup.pending.iter().filter_map(|it| Some((it.clone(), late_start?)));
         let mut consumer = stored.consumer(Source::Partitions(ends.chain(others).collect()))?;
+        let time = self.since.map(|since| since.time_ms);
+        let times = lookup.pending.iter().filter_map(|it| Some((it.clone(), time?))).collect();
         drop(lookup);
-        let result = reader::print(&mut consumer, printer).await;
+        let result = reader::print(&mut consumer, times, printer).await;
         consuming::close(consumer, result).await
     }
 

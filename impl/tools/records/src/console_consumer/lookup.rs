@@ -159,7 +159,9 @@ impl Lookup {
         }
         let start = match self.first {
             First::Offset(offset) if offset > high_watermark => {
-                return Err(format!("The log ends before offset {offset}."));
+                return Err(format!(
+                    "The log ends before offset {offset}. -p selects a partition."
+                ));
             }
             First::Offset(offset) if offset < start => {
                 warn(&format!("{} has no records before offset {start}.", names([partition])));

@@ -150,7 +150,8 @@ impl ConsoleConsumer {
             }
             let source = self.source(&undecided)?;
             let mut consumer = consuming::open(&self.connection, &properties, source)?;
-            let result = reader::print(&mut consumer, &mut printer).await;
+            let result =
+                reader::print(&mut consumer, reader::FirstTimes::new(), &mut printer).await;
             consuming::close(consumer, result).await
         });
         self.console.print_end(&printer, out);

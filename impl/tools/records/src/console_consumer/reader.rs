@@ -1,10 +1,11 @@
 //! Passes the records of a consumer to the printer. When the consumer commits, each of its
 //! positions is the first record that has not been written to the output.
 
+use std::collections::BTreeMap;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use kraftig_client::{Consumer, Error, Event, Fetched};
+use kraftig_client::{Consumer, Error, Event, Fetched, Partition};
 use kraftig_tools_common::output::Failure;
 
 use crate::printing::printer::{Handled, Printer, Reader, stop_writing};
@@ -15,12 +16,16 @@ const REBALANCE_GRACE: Duration = Duration::from_secs(5);
 /// Interval at which a member checks during that time whether it is at the end of its partitions.
 const MIN_WAIT: Duration = Duration::from_millis(10);
 
+/// For some partitions, a timestamp. Their output begins at the first record that is not older.
+pub(super) type FirstTimes = BTreeMap<Partition, i64>;
+
 /// Prints records until the printer stops, and writes the rest of its buffer.
 pub(super) async fn print(
     consumer: &mut Consumer,
+    first_times: FirstTimes,
     printer: &mut Printer,
 ) -> Result<ExitCode, Failure> {
-    let mut reader = ConsumerReader { consumer, has_joined: false };
+    let mut reader = ConsumerReader { consumer, first_times, has_joined: false };
     let result = printer.run(&mut reader).await;
     let flushed = reader.flush(printer);
     result.and_then(|status| flushed.map(|_| status))
@@ -28,6 +33,7 @@ pub(super) async fn print(
 
 struct ConsumerReader<'a> {
     consumer: &'a mut Consumer,
+    first_times: FirstTimes,
     has_joined: bool,
 }
 
@@ -42,7 +48,7 @@ impl Reader for ConsumerReader<'_> {
         let handled = match event {
             Event::Records(fetched) => {
                 let mut next = fetched.next_offset;
-                let result = add(&fetched, &mut next, printer);
+                let result = add(&fetched, &mut next, &mut self.first_times, printer);
                 if next < fetched.next_offset {
                     self.consumer.seek(&fetched.partition, next);
                 }
@@ -83,7 +89,12 @@ impl ConsumerReader<'_> {
 }
 
 /// Adds records to the buffer. If it stops within the batch, it sets `next` to that offset.
-fn add(fetched: &Fetched, next: &mut i64, printer: &mut Printer) -> Result<(), Failure> {
+fn add(
+    fetched: &Fetched,
+    next: &mut i64,
+    first_times: &mut FirstTimes,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
     let (topic, index) = &fetched.partition;
     *next = fetched.first_offset();
     for record in fetched.records() {
@@ -92,7 +103,10 @@ fn add(fetched: &Fetched, next: &mut i64, printer: &mut Printer) -> Result<(), F
         if printer.has_max_records() {
             return Ok(());
         }
-        printer.add(fetched, &record)?;
+        if first_times.get(&fetched.partition).is_none_or(|ms| record.timestamp >= *ms) {
+            first_times.remove(&fetched.partition);
+            printer.add(fetched, &record)?;
+        }
         *next = record.offset.saturating_add(1);
     }
     *next = fetched.next_offset;

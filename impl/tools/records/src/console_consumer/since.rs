@@ -24,7 +24,7 @@ impl FromStr for Since {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let of_age = age_ms(text).map(|age| Self { time_ms: now_ms() - age, lacks_zone: false });
-        of_age.or_else(|| date(text)).ok_or(
+        of_age.or_else(|| date(text)).or_else(|| timestamp(text)).ok_or(
             "write whole numbers with the units s, m, h or d, for example 10m or 1h30m, or a date \
              such as 2026-01-31T08:00Z",
         )
@@ -38,6 +38,12 @@ fn age_ms(text: &str) -> Option<i64> {
         sum.checked_add(i64::from(number.parse::<u32>().ok()?) * unit_ms)
     };
     text.split_inclusive(char::is_alphabetic).try_fold(0, add).filter(|_| !text.is_empty())
+}
+
+/// Milliseconds since 1970 have 13 digits. A shorter number may be meant as seconds, or as an age.
+fn timestamp(text: &str) -> Option<Since> {
+    let time_ms = text.parse().ok().filter(|ms| text.len() == 13 && *ms > 0)?;
+    Some(Since { time_ms, lacks_zone: false })
 }
 
 fn date(text: &str) -> Option<Since> {
@@ -56,6 +62,7 @@ mod tests {
     #[test]
     fn the_later_parts_of_a_date_are_optional() {
         for (text, time_ms, lacks_zone) in [
+            ("1700000000001", 1_700_000_000_001, false),
             ("1970-01-02", 86_400_000, true),
             ("1970-01-01 0:01", 60_000, true),
             ("1970-01-01T01:00+01:00", 0, false),

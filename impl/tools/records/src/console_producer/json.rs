@@ -40,7 +40,14 @@ impl Format {
         let object = match serde_json::from_slice(text) {
             Ok(Value::Object(object)) => object,
             Ok(_) => return Err(format!("write an object with the fields {FIELDS}. {OMIT_FLAG}")),
-            Err(error) => return Err(format!("invalid JSON at column {}", error.column())),
+            Err(error) => {
+                let advice = match str::from_utf8(text) {
+                    Err(_) => r#". It is not UTF-8: write binary data as {"base64":"..."}"#,
+                    Ok(_) if error.is_eof() => ". Write each object on one line, as jq -c does",
+                    Ok(_) => "",
+                };
+                return Err(format!("invalid JSON at column {}{advice}", error.column()));
+            }
         };
         // A null value deletes its key from a compacted topic, so it must be explicit.
         match ["value", "payload"].map(|name| object.contains_key(name)) {
@@ -197,6 +204,7 @@ mod tests {
     fn other_lines_are_refused() {
         for (text, why) in [
             ("hello", "invalid JSON at column 1"),
+            ("{", "on one line"),
             ("[]", "write an object"),
             (r#"{"key":"k"}"#, r#"no field "value""#),
             (r#"{"value":"v","kye":"k"}"#, r#""kye": the field is unknown"#),

@@ -4,7 +4,7 @@ mod json;
 mod lines;
 mod produce;
 mod reader;
-mod retention;
+mod topic;
 mod writer;
 
 use std::io::{self, BufRead as _};

@@ -62,7 +62,8 @@ pub struct Produce {
     /// it. Aborted records are skipped
     #[arg(long)]
     json: bool,
-    /// Do not use these fields of the JSON
+    /// Do not use these fields of the JSON. For a copy with another number of partitions, ignore
+    /// the partition, so that the key selects it
     #[arg(long, value_name = "FIELD,...", value_delimiter = ',', requires = "json")]
     #[arg(conflicts_with_all = ["tombstone", "file", "key_separator"])]
     ignore: Vec<Field>,
@@ -79,6 +80,9 @@ enum Field {
 impl Produce {
     /// Runs the command.
     pub fn run(self) -> Result<ExitCode, Failure> {
+        if self.file.iter().filter(|path| *path == Path::new("-")).count() > 1 {
+            return fail("--file - is repeated, but the standard input can be read only once.");
+        }
         let format = self.format()?;
         let mut properties = self.connection.properties(None, &[])?;
         merge(&mut properties, "client.id", None::<String>, "console-producer");
@@ -102,6 +106,9 @@ impl Produce {
                     let mut lines = TextLines::new(io::stdin().lock());
                     writer.write_lines(&format, |line| lines.read(line)).await?;
                 }
+                if self.tombstone {
+                    writer.check_partition_of_key().await;
+                }
                 for (value, number) in values.into_iter().zip(1..) {
                     writer
                         .write(Line { value: value.map(Into::into), ..Line::default() }, number)
@@ -117,7 +124,9 @@ impl Produce {
     fn format(&self) -> Result<Reader, Failure> {
         if self.json {
             let uses = |field| !self.ignore.contains(&field);
-            let format = json::Format::new(uses(Field::Partition), uses(Field::Timestamp));
+            // The partition of a line belongs to the key of that line.
+            let uses_partition = uses(Field::Partition) && self.key.is_none();
+            let format = json::Format::new(uses_partition, uses(Field::Timestamp));
             return Ok(Reader::Json(format));
         }
         let Some(separator) = &self.key_separator else {

@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use tracing::Level;
 
 use super::reader::{Line, Overrides, Reader};
-use super::retention;
+use super::topic;
 use crate::records::{Connection, check_delivered, client_options, interrupted, producer_options};
 
 /// Younger timestamps are not compared with the retention of the topic, which takes a request.
@@ -67,6 +67,7 @@ enum Warning {
     UnknownOutcome,
     Expired,
     MissingPartition,
+    NoText,
 }
 
 pub(super) struct Writer<'a> {
@@ -125,7 +126,11 @@ impl<'a> Writer<'a> {
                 break;
             }
             let text = line.strip_suffix(b"\n").unwrap_or(&line);
-            if let Some(parsed) = format.parse(text.strip_suffix(b"\r").unwrap_or(text), number)? {
+            let text = text.strip_suffix(b"\r").unwrap_or(text);
+            if let Some(parsed) = format.parse(text, number)? {
+                if !matches!((self.wording, format), (Wording::Kafka, _) | (_, Reader::Json(_))) {
+                    self.check_text(text, number);
+                }
                 self.write(parsed, number).await?;
             }
         }
@@ -181,7 +186,35 @@ impl<'a> Writer<'a> {
             // The task that has received the signal sets the exit status.
             pending::<()>().await;
         }
+        let written = self.progress.acknowledged.load(Ordering::Relaxed);
+        if result.is_err() && written > 0 && matches!(self.wording, Wording::Numbered(_)) {
+            logging::warn(&format!("Records that were written before the error: {written}."));
+        }
         result.and(self.progress.check()).map(|()| ExitCode::SUCCESS)
+    }
+
+    /// Warns if a tombstone may miss the records of its key.
+    pub(super) async fn check_partition_of_key(&self) {
+        if self.overrides.partition.is_none()
+            && !self.properties.contains_key("partitioner.class")
+            && Box::pin(topic::partition_count(&self.client, self.topic)).await > Some(1)
+        {
+            logging::warn(
+                "The key selects the partition as in Java's client. If kcat or another client \
+                 with librdkafka has written the key, name its partition with -p.",
+            );
+        }
+    }
+
+    fn check_text(&self, line: &[u8], number: usize) {
+        if line.contains(&0) || line.contains(&b'\r') {
+            self.warn(Warning::NoText, || {
+                format!(
+                    "Line {number} contains a zero byte or a carriage return. Only a line feed \
+                     ends a record. For binary data, use --file -."
+                )
+            });
+        }
     }
 
     /// The records are written without a transaction, so each of them counts as committed.
@@ -206,7 +239,7 @@ impl<'a> Writer<'a> {
         if age_ms < MIN_CHECKED_AGE_MS {
             return;
         }
-        let query = || Box::pin(retention::of_topic(&self.client, self.topic));
+        let query = || Box::pin(topic::retention_ms(&self.client, self.topic));
         if let Some(ms) = self.retention_ms.get_or_init(query).await.filter(|ms| age_ms > *ms) {
             self.warn(Warning::Expired, || {
                 format!(

@@ -136,7 +136,7 @@ fn variables_stand_for_flags_that_are_missing() {
         assert_eq!(with_variables(call, "a:1, b:2", "/dev/null"), Ok(expected));
     }
     let error = with_variables("topics", "a", "/dev/null").unwrap_err();
-    assert_eq!(error, "KRAFTIG_BOOTSTRAP_SERVER: a is not HOST:PORT.");
+    assert_eq!(error, "KRAFTIG_BOOTSTRAP_SERVER: a is not HOST:PORT. Add the port, as in a:9092.");
     let error = with_variables("topics", "a:1", "/no/such/file").unwrap_err();
     assert_eq!(error, "KRAFTIG_COMMAND_CONFIG: /no/such/file does not exist.");
 }

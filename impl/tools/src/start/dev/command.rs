@@ -5,23 +5,26 @@ use std::fs::File;
 use std::future::poll_fn;
 use std::io::{self, ErrorKind};
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
-use std::process::{Child, Command, ExitCode};
+use std::process::{Command, ExitCode};
 use std::task::Poll;
 
 use kraftig_host::os;
 use kraftig_tools_common::environment::{BOOTSTRAP_SERVER, COMMAND_CONFIG};
 use kraftig_tools_common::output::{Failure, Output};
-use rustix::process::{Pid, Signal, getpgrp, getpid};
+use rustix::process::{Pid, Signal};
 use tokio::signal::unix::{self, SignalKind};
 
 use super::cluster::Cluster;
-use super::guard::{Guard, Target};
+use super::family::Family;
+use super::guard::Guard;
 use super::settings::{Settings, is_broker};
 
 /// As in a shell: the exit status after a signal is this plus its number.
 const SIGNALED: u8 = 128;
 const NOT_EXECUTABLE: u8 = 126;
 const NOT_FOUND: u8 = 127;
+/// The variable with the JSON that describes the cluster.
+const DESCRIPTION: &str = "KRAFTIG_DEV";
 
 /// Starts a cluster, runs a program with its arguments, and returns its exit status.
 pub(super) async fn run(
@@ -30,10 +33,14 @@ pub(super) async fn run(
     out: &Output,
 ) -> Result<ExitCode, Failure> {
     let mut signals = Signals::receive()?;
-    let mut cluster = tokio::select! {
+    let started = tokio::select! {
         biased;
-        signal = signals.next() => return Ok(after(signal.as_raw())),
-        cluster = Box::pin(Cluster::start(settings, out)) => cluster?,
+        signal = signals.next() => Err(signal),
+        cluster = Box::pin(Cluster::start(settings, out)) => Ok(cluster?),
+    };
+    let mut cluster = match started {
+        Ok(cluster) => cluster,
+        Err(signal) => return Ok(after(signal.as_raw())),
     };
     if let Some(url) = &cluster.console {
         out.warn(format!("The console is at {url}"));
@@ -46,8 +53,9 @@ pub(super) async fn run(
         .env("KAFKA_BOOTSTRAP_SERVERS", &servers)
         .env(BOOTSTRAP_SERVER, &servers);
     command.env(COMMAND_CONFIG, client_file).env("KCAT_CONFIG", kcat_file);
-    command.env("KRAFTIG_DEV", cluster.describe().to_string());
-    // In a group of its own, signals reach its children too. But it could not use a terminal there.
+    let description = cluster.describe().to_string();
+    command.env(DESCRIPTION, &description);
+    // In a group of its own, it could not use a terminal.
     let has_terminal = File::open("/dev/tty").is_ok();
     if !has_terminal {
         command.process_group(0);
@@ -62,10 +70,13 @@ pub(super) async fn run(
             return Ok(if is_missing { NOT_FOUND } else { NOT_EXECUTABLE }.into());
         }
     };
-    let target = target(&child, has_terminal);
-    // An interactive shell starts each job in a group that has nothing else.
-    let is_job = has_terminal && getpgrp() == getpid();
-    guard.watch(if is_job { Target::Group(getpid()) } else { target });
+    let command = Pid::from_child(&child);
+    let family = if has_terminal {
+        Family::in_this_group(command, format!("{DESCRIPTION}={description}"))
+    } else {
+        Family::in_own_group(command)
+    };
+    guard.watch(&family);
     let status = loop {
         if let Some(status) = child.try_wait()? {
             break status;
@@ -76,23 +87,21 @@ pub(super) async fn run(
                 // A second Ctrl-C makes most test runners skip their clean-up.
                 let is_typed = [Signal::INT, Signal::QUIT].contains(&signal) && os::is_from_terminal();
                 if !(has_terminal && is_typed) {
-                    target.send(signal);
+                    family.send(signal);
                 }
             }
         }
     };
-    if has_terminal {
-        guard.dismiss();
-    }
+    drop((guard, cluster));
     Ok(status.signal().map_or_else(|| ExitCode::from(status.code().unwrap_or(1) as u8), after))
 }
 
-fn target(child: &Child, has_terminal: bool) -> Target {
-    let pid = Pid::from_child(child);
-    if has_terminal { Target::Process(pid) } else { Target::Group(pid) }
-}
-
+/// Returns the exit status after a signal. Nothing must remain to be cleaned up.
 fn after(signal: i32) -> ExitCode {
+    // A shell continues its script after Ctrl-C, unless that signal has ended its child.
+    if signal == Signal::INT.as_raw() {
+        os::end_by_signal(signal);
+    }
     ExitCode::from(SIGNALED.wrapping_add(signal as u8))
 }
 

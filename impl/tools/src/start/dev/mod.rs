@@ -7,6 +7,7 @@ mod cluster;
 mod command;
 mod console;
 mod control;
+mod family;
 mod guard;
 mod member;
 mod ports;
@@ -101,6 +102,9 @@ impl Dev {
         if self.guard {
             guard::run()?;
             return Ok(ExitCode::SUCCESS);
+        }
+        if self.command.is_empty() && std::env::args_os().last().is_some_and(|it| it == "--") {
+            out.warn("No command follows --, so the cluster runs until it is stopped.");
         }
         let has_nodes = self.brokers.is_some() || self.controllers.is_some();
         let has_topics = !self.topics.is_empty() || !self.topic_configs.is_empty();
