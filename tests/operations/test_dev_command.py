@@ -96,10 +96,10 @@ def test_nothing_remains_after_a_signal(name, status, stubborn, tmp_path):
 def test_on_a_terminal_only_the_processes_of_the_command_end(end, tmp_path):
     screen, terminal = pty.openpty()
     # A child in the background of a script ignores Ctrl-C.
-    inner = 'sleep 3600 & echo $PPID $$ $!; wait'
-    script = '"$0" dev -- sh -c "$1" | (cat; echo piped); echo next'
-    process = subprocess.Popen(["setsid", "--ctty", "bash", "-c", script.replace(" | (cat; echo piped)", "") if end == "typed" else script, KRAFTIG, inner],
-                               stdin=terminal, stdout=subprocess.PIPE, text=True)
+    inner = "sleep 3600 & echo $PPID $$ $!; wait"
+    pipe = "" if end == "typed" else "| (cat; echo piped)"
+    script = ["bash", "-c", f'"$0" dev -- sh -c "$1" {pipe}; echo next', KRAFTIG, inner]
+    process = subprocess.Popen(["env", "--default-signal=INT", "setsid", "--ctty", *script], stdin=terminal, stdout=subprocess.PIPE, text=True)
     kill_at_end(process)
     ids = process.stdout.readline().split()
     assert len(ids) == 3

@@ -45,9 +45,12 @@ pub(super) async fn fetch(mut call: Call<'_>) -> Result<Option<Answer>, RequestE
     let admit = |bytes| usage.is_none_or(|usage| usage.may_receive(bytes));
     let permissions = Permissions { authorize, admit };
     let hurried = call.context.connection.hurried();
-    let Fetched { response, slices } =
+    let Fetched { mut response, slices } =
         fetch::handle(replicas, sessions, leaders, call.version, request, permissions, hurried)
             .await;
+    if let Some(usage) = usage.filter(|_| slices.is_empty()) {
+        response.throttle_time_ms = usage.respond();
+    }
     call.count_errors::<FetchRequest>(&response);
     Answer::fetched(call.correlation_id, call.version, response, slices).map(Some)
 }

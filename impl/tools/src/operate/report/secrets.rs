@@ -61,7 +61,13 @@ impl Secrets {
                 }
             }
             Value::Array(values) => values.iter_mut().for_each(|value| self.hide(value)),
-            Value::Object(fields) => fields.values_mut().for_each(|value| self.hide(value)),
+            Value::Object(fields) => {
+                // The only free text of a node's file that appears outside of its settings.
+                if let Some(Value::String(rack)) = fields.get_mut("rack") {
+                    *rack = setting("broker.rack", rack, false).1;
+                }
+                fields.values_mut().for_each(|value| self.hide(value));
+            }
             _ => {}
         }
     }
