@@ -98,7 +98,7 @@ def test_on_a_terminal_only_the_processes_of_the_command_end(end, tmp_path):
     # A child in the background of a script ignores Ctrl-C.
     inner = "sleep 3600 & echo $PPID $$ $!; wait"
     pipe = "" if end == "typed" else "| (cat; echo piped)"
-    script = ["bash", "-c", f'"$0" dev -- sh -c "$1" {pipe}; echo next', KRAFTIG, inner]
+    script = ["bash", "-c", f'"$0" dev -- sh -c "$1" {pipe}; echo next', str(KRAFTIG), inner]
     process = subprocess.Popen(["env", "--default-signal=INT", "setsid", "--ctty", *script], stdin=terminal, stdout=subprocess.PIPE, text=True)
     kill_at_end(process)
     ids = process.stdout.readline().split()
@@ -116,7 +116,7 @@ def test_on_a_terminal_only_the_processes_of_the_command_end(end, tmp_path):
 
 def test_on_a_terminal_the_command_reads_and_gets_each_signal_once():
     screen, terminal = pty.openpty()
-    command = ["setsid", "--ctty", KRAFTIG, "dev", "--", sys.executable, "-c", LISTENER]
+    command = ["setsid", "--ctty", str(KRAFTIG), "dev", "--", sys.executable, "-c", LISTENER]
     process = subprocess.Popen(command, stdin=terminal, stdout=subprocess.PIPE, text=True)
     kill_at_end(process)
     assert process.stdout.readline() == "ready\n"

@@ -35,7 +35,7 @@ def test_marker(kraftig_cluster):
     assert list(kraftig_cluster.nodes()) == [1, 2, 101]
 """
 # For each language: the file, the text around the recipe, and the command that runs it.
-RECIPES = {
+RECIPES: dict[str, tuple[str, str, list[object]]] = {
     "java": ("Recipe.java", "import java.io.*; import java.util.*; import org.apache.kafka.clients.producer.*; import org.apache.kafka.common.serialization.*;\n"
              "public class Recipe { public static void main(String[] args) throws Exception {\n%s}}", [KAFKA, "run"]),
     "go": ("recipe_test.go", 'package recipe\nimport ("os"; "strings"; "testing"; "github.com/twmb/franz-go/pkg/kgo")\nfunc TestRecipe(t *testing.T) {\n%s}',

@@ -158,10 +158,10 @@ Example:
     /// With a command after --, the cluster runs until that command ends, and the exit status is
     /// the command's. It gets the address in the variable `KAFKA_BOOTSTRAP_SERVERS`.
     ///
-    /// With --brokers, --controllers, --topic, --tls or --sasl, each node is a process. Without a command, the cluster then reads
-    /// commands from the standard input, unless that is a terminal, and responds to each with a
-    /// line of JSON: `kill ID`, `stop ID`, `pause ID`, `resume ID`, `restart ID`, `wait` and
-    /// `status`.
+    /// With --brokers, --controllers, --topic, --tls or --sasl, each node is a process. Without a
+    /// command, the cluster then reads lines from the standard input, unless that is a terminal,
+    /// and responds to each with a line of JSON: `kill ID`, `stop ID`, `pause ID`, `resume ID`,
+    /// `restart ID`, `wait` and `status`.
     #[command(after_help = "\
 Examples:
   kraftig dev --override num.partitions=3

@@ -13,7 +13,7 @@ const TOPIC_RESOURCE: i8 = 2;
 /// The result only serves a warning, so the records do not wait long for it.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Returns `retention.ms`, unless the topic keeps its records, or the user may not see its settings.
+/// Returns `retention.ms`, unless the topic keeps its records, or its settings are not visible.
 pub(super) async fn retention_ms(client: &Client, topic: &str) -> Option<i64> {
     let resource = DescribeConfigsResource {
         resource_type: TOPIC_RESOURCE,
