@@ -161,6 +161,7 @@ def test_groups_and_long_names(browser: Browser, node: Node) -> None:
     console.click("a.help")
     console.shows("h2", ["A group falls behind"])
     console.shows(".manual pre", "kraftig ")
+    console.shows(".manual td code", "is behind")
     console.check_page("help")
     console.open("topics")
     console.shows("td.name", topics[1])

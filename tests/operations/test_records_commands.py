@@ -119,7 +119,7 @@ def test_tombstones_and_files(tmp_path):
     (file := tmp_path / "file").write_bytes(b"\xff\xfea\r\n\nb\n")
     assert tools("produce t -k a --tombstone", "not read") == ("", "")
     assert "only once" in tools("produce t --file - --file -", status=1)[1]
-    tools("produce t -K : -Z", "b:\n\nc:1\r\n\r\n")
+    tools("produce t -K : -Z", "b:\n\n  \nc:1\r\n\r\n")
     tools("produce t -K :", "d:")
     tools(f"produce t -k e --file {file} --file -", "x\ny\n")
     assert "Cannot read" in tools(f"produce t --file {file} --file {tmp_path}/missing", status=1)[1]
@@ -133,6 +133,11 @@ def test_lines_that_may_be_misread_are_reported():
     for text in ("a\nb\rc\r", b"a\n\0\0\n\0"):
         assert re.fullmatch(r"Warning: Line 2 contains .* --file -.\n", tools("produce t", text)[1])
     assert "written before the error: 1." in tools("produce t -K :", "a:1\nb\nc:3\n", status=1)[1]
+
+
+def test_a_misspelled_property_is_reported(tmp_path):
+    (tmp_path / "client").write_text("isolation.levle=read_committed\nacks=all\nvalue.deserializer=any\n")
+    assert Tools(topics=["t"])(f"consume t -c {tmp_path}/client")[1] == "Warning: Ignoring the property isolation.levle. Did you mean isolation.level?\n"
 
 
 def test_a_large_record_is_named_with_its_cure():

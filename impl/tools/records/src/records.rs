@@ -4,8 +4,24 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use kraftig_client::{Bootstrap, HostPort, Options, ProducerOptions, Properties};
+use kraftig_server::config::nearest;
 use kraftig_tools_common::client::address;
+use kraftig_tools_common::logging::warn;
 use kraftig_tools_common::output::{Failure, Output, fail};
+
+/// The keys that decide which records are read or written. A typo in one of them is reported. Other
+/// unknown keys are not, because the file of an application has many that no tool needs.
+const DECISIVE_KEYS: [&str; 9] = [
+    "acks",
+    "auto.offset.reset",
+    "bootstrap.servers",
+    "enable.auto.commit",
+    "enable.idempotence",
+    "group.id",
+    "isolation.level",
+    "partitioner.class",
+    "security.protocol",
+];
 
 pub(crate) use kraftig_tools_common::client::client_config;
 pub(crate) use kraftig_tools_common::running::{block_on, interrupted};
@@ -38,7 +54,13 @@ impl Connection {
         old_file: Option<&Path>,
         properties: &[(String, String)],
     ) -> Result<Properties, Failure> {
-        client_config(self.command_config.as_deref().or(old_file), properties)
+        let properties = client_config(self.command_config.as_deref().or(old_file), properties)?;
+        for key in properties.keys() {
+            if let Some(meant) = nearest(key, DECISIVE_KEYS).filter(|meant| meant != key) {
+                warn(&format!("Ignoring the property {key}. Did you mean {meant}?"));
+            }
+        }
+        Ok(properties)
     }
 }
 

@@ -44,7 +44,7 @@ impl Format {
                 let advice = match str::from_utf8(text) {
                     Err(_) => r#". It is not UTF-8: write binary data as {"base64":"..."}"#,
                     Ok(_) if error.is_eof() => ". Write each object on one line, as jq -c does",
-                    Ok(_) => "",
+                    Ok(_) => ". Each line must have one object, and nothing else",
                 };
                 return Err(format!("invalid JSON at column {}{advice}", error.column()));
             }

@@ -10,7 +10,7 @@ use super::{json, lines};
 /// Converts lines to records.
 pub(super) enum Reader {
     Text(lines::Format),
-    /// The same, but an empty line is no record. It could not have a key.
+    /// The same, but a blank line without the separator is no record.
     Keyed(lines::Format),
     Json(json::Format),
 }
@@ -64,11 +64,14 @@ impl Reader {
         text: &'a [u8],
         number: usize,
     ) -> Result<Option<Line<'a>>, Failure> {
+        let is_blank = text.trim_ascii().is_empty();
         match self {
-            Self::Keyed(_) if text.is_empty() => Ok(None),
             Self::Text(format) | Self::Keyed(format) => {
                 let mut headers = Vec::new();
-                let (key, value) = format.parse(text, number, &mut headers)?;
+                let (key, value) = match format.parse(text, number, &mut headers) {
+                    Err(_) if is_blank && matches!(self, Self::Keyed(_)) => return Ok(None),
+                    parsed => parsed?,
+                };
                 let headers = headers.into_iter();
                 Ok(Some(Line {
                     key: key.map(Cow::from),
@@ -77,7 +80,7 @@ impl Reader {
                     ..Line::default()
                 }))
             }
-            Self::Json(_) if text.trim_ascii().is_empty() => Ok(None),
+            Self::Json(_) if is_blank => Ok(None),
             Self::Json(format) => match format.parse(text) {
                 Ok(line) => Ok(Some(line)),
                 Err(why) => Err(Failure(format!("Line number {number} is not a record: {why}."))),
