@@ -107,7 +107,8 @@ def test_an_obstacle_decides_what_works(flag, directories, problems, writable, r
     (partition,) = survey["topics"][0]["partitions"]
     assert (partition["writable"], partition["readable"], causes(survey)) == (writable, readable, problems[:1])
     text = screen(at)
-    assert "has 1 problem." in text and f"See {survey['problems'][0]['help']}\n" in text and text.count("\n  → ") == len(problems) - 1
+    section = survey["problems"][0]["help"].split("#")[1]
+    assert "has 1 problem." in text and f"kraftig troubleshoot {section}\n" in text and text.count("\n  → ") == len(problems) - 1
     assert "\x1b" not in text
 
 

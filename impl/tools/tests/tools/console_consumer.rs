@@ -182,7 +182,8 @@ fn json_keeps_every_byte() {
     let mut text = records.each_ref().map(Value::to_string).join("\n\n");
     for topic in ["original", "copy"] {
         node.run(&format!("topics --create --topic {topic} --config retention.ms=-1"));
-        assert_eq!(produce(&node, &format!("--topic {topic} --json"), &text), (String::new(), 0));
+        let write = format!("--topic {topic} --json --reader-property parse.partition=true");
+        assert_eq!(produce(&node, &write, &text), (String::new(), 0));
         let read = format!("console-consumer --topic {topic} --from-beginning --max-messages 3");
         text = node.run(&format!("{read} --json --consumer-property client.id=old-flag")).0;
         assert_eq!(text.lines().count(), 3);

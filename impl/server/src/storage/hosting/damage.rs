@@ -60,7 +60,7 @@ impl ReplicaManager {
     /// append as the leader.
     pub(super) fn note_unclean_leader(&self, topic: &Topic, index: i32) {
         let start = self.hosted(topic.id, index).and_then(|it| it.end_offset()).unwrap_or(0);
-        tracing::error!(
+        tracing::warn!(
             "This broker leads {}-{index} after an unclean election. Acknowledged records from \
              offset {start} on may be lost",
             topic.name
