@@ -57,7 +57,7 @@ fn of_check(model: &str) -> Sizes {
         "quota" => &[("", 17_081)],
         "sender" => &[("", 149_981), ("--records 5 --faults 4", 4_629_382)],
         "connection" => &[("", 43_352)],
-        "fetch-session" => &[("", 23_112), ("--records 2", 71_060)],
+        "fetch-session" => &[("", 26_658), ("--records 2", 82_357)],
         "levels" => &[("", 1052)],
         "share" => &[("", 32_083), ("--offsets 2 --members 1 --faults 1", 96_478)],
         "share-group" => &[("", 14_300), ("--members 2", 73_693)],

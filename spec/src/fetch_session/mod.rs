@@ -12,6 +12,8 @@
 //! 3. It [subscribes](Agenda::subscribes) to those that have become idle, and to the active ones if
 //!    the fetch waits. A partition that [has changed](has_missed) since its read notifies at once.
 //!
+//! The response has the results of the last check, unless a quota [withholds them](Reply).
+//!
 //! A [`Change`] notifies the sessions that it concerns, and ends their subscriptions. A session
 //! that its client has abandoned therefore costs each partition one notification.
 //!
@@ -23,6 +25,7 @@ pub mod mutant;
 
 mod agenda;
 mod idle;
+mod reply;
 #[cfg(all(test, not(feature = "model")))]
 mod tests;
 
@@ -30,3 +33,4 @@ mod tests;
 pub(crate) use agenda::Place;
 pub use agenda::{Agenda, Change, Subscriber, has_missed};
 pub use idle::{Visit, follower_may_idle, needs_lag_check, seen_while_idle, stays_idle};
+pub use reply::Reply;

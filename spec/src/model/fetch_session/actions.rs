@@ -4,7 +4,7 @@ use std::mem;
 
 use super::state::{Client, Follower, Header, NOW_MS, OLD_MS, PLACE, Phase, State, offset};
 use crate::fetch_session::{
-    Change, Subscriber, Visit, follower_may_idle, has_missed, needs_lag_check, stays_idle,
+    Change, Reply, Subscriber, Visit, follower_may_idle, has_missed, needs_lag_check, stays_idle,
 };
 use crate::partition::lag::Seen;
 
@@ -57,6 +57,8 @@ pub enum Action {
     CheckLag,
     /// More than the maximum lag passes.
     Elapse,
+    /// The broker responds to a consumer that has exceeded its quota.
+    Throttle,
 }
 
 impl State {
@@ -77,7 +79,7 @@ impl State {
                 self.session.is_first_check = false;
                 self.session.phase = Phase::Checked;
             }
-            Action::Respond => self.release_result(Header::Sent, Phase::NoFetch),
+            Action::Respond | Action::Throttle => self.respond(action == Action::Throttle),
             Action::Wait => {
                 if self.session.agenda.active().contains(&PLACE) {
                     self.subscribe();
@@ -215,6 +217,15 @@ impl State {
     fn end_reads(&mut self) {
         self.session.phase =
             if self.session.is_first_check { Phase::Ending } else { Phase::Checked };
+    }
+
+    fn respond(&mut self, is_throttled: bool) {
+        match Reply::of(self.session.has_begun, is_throttled) {
+            Reply::Results => self.release_result(Header::Sent, Phase::NoFetch),
+            Reply::OnlySession => self.release_result(Header::Changed, Phase::NoFetch),
+            Reply::Nothing => return *self = Self::default(),
+        }
+        self.session.has_begun = true;
     }
 
     /// Sends or drops the result of the last check.

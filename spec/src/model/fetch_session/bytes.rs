@@ -42,7 +42,8 @@ fields!(Session {
     ignores_commits,
     is_first_check,
     needs_comparison,
-    has_recent_fetch
+    has_recent_fetch,
+    has_begun
 });
 fields!(Partition { end, high_watermark, changes, subscriptions });
 fields!(Follower { seen, is_in_sync, is_idle, awaits_lag_check });

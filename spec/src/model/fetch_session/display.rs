@@ -97,6 +97,7 @@ impl fmt::Display for Action {
             Self::Subscribe => "the check subscribes",
             Self::StoreTime => "the session stores the time of the fetch",
             Self::Respond => "the broker responds",
+            Self::Throttle => "the broker throttles the response",
             Self::Wait => "the fetch waits",
             Self::Wake => "the fetch wakes up",
             Self::CommitTimer => "the timer for commits wakes the fetch",

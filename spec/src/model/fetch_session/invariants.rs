@@ -12,6 +12,8 @@ properties! {
         state(state: &State),
         /// Checks the state after a check has taken the active partitions.
         taken(state: &State),
+        /// Checks a response to a consumer that has exceeded its quota.
+        throttled(before: &State, after: &State),
     }
 
     /// A check reads each partition that has records, new offsets or a redirection for the client.
@@ -63,6 +65,16 @@ properties! {
             let paused = state.follower.filter(|it| !it.awaits_lag_check);
             !(lacks_records(state) && paused.is_some_and(|it| it.is_in_sync || holds_back))
         },
+    }
+
+    /// A throttled response does not end a session.
+    ThrottleKeepsSession {
+        throttled: |before, after| !before.session.has_begun || after.session.has_begun,
+    }
+
+    /// A session does not begin with a throttled response, which has no partitions.
+    SessionBeginsWithResults {
+        throttled: |before, after| before.session.has_begun || !after.session.has_begun,
     }
 }
 

@@ -4,7 +4,8 @@
 //! * **A check** takes a step for each lock of the driver. The partition may change between any
 //!   two steps. A change and its notification are one step.
 //! * **The client** sends any number of fetches, each with its previous offset or any other valid
-//!   one. So it may also stop, get stuck, or lose records.
+//!   one. So it may also stop, get stuck, or lose records. Any response to a consumer may be
+//!   throttled. If that leaves it without a session, the model starts again.
 //! * **The other partitions** appear by their effects: a response may be full, a follower may
 //!   ignore commits, and a fetch may wake up or end at any time.
 //! * **The follower** is removed from the ISR at any time. The leader does not change.

@@ -61,6 +61,9 @@ impl Model for FetchSession {
         if matches!(action, Action::Fetch { .. } | Action::Wake | Action::CommitTimer) {
             checker.report(Check::taken(&next));
         }
+        if action == Action::Throttle {
+            checker.report(Check::throttled(state, &next));
+        }
         checker.report(Check::state(&next));
         checker.reach_all(Witness::of(state, action, &next));
         Some(next)
@@ -95,7 +98,8 @@ fn session_actions(state: &State) -> Vec<Action> {
         Phase::Agreeing => vec![Action::Agree],
         Phase::Subscribing => vec![Action::Subscribe],
         Phase::Ending => vec![Action::StoreTime],
-        Phase::Checked => vec![Action::Respond, Action::Wait],
+        Phase::Checked if state.follower.is_some() => vec![Action::Respond, Action::Wait],
+        Phase::Checked => vec![Action::Respond, Action::Wait, Action::Throttle],
         Phase::Waiting if state.session.ignores_commits => vec![Action::Wake, Action::CommitTimer],
         Phase::Waiting => vec![Action::Wake],
     }

@@ -53,6 +53,8 @@ pub(super) struct Session {
     pub(super) needs_comparison: bool,
     /// Whether the stored time of the last fetch is recent.
     pub(super) has_recent_fetch: bool,
+    /// Whether the client has received the id of the session.
+    pub(super) has_begun: bool,
 }
 
 /// The position of the driver. A check has the phases from `Comparing` to `Ending`.

@@ -33,6 +33,10 @@ witnesses! {
         => action == Action::Append && is_long_idle(before) && after.counts_as_lagging(),
     /// The checks for lag pause.
     Paused = "checks for lag paused" => after.follower.is_some_and(|it| !it.awaits_lag_check),
+    /// A quota withholds new offsets from a session.
+    Withheld = "new offsets withheld"
+        => action == Action::Throttle && before.session.header == Header::Found
+            && after.session.has_begun,
 }
 
 fn is_notified(before: &State, after: &State) -> bool {

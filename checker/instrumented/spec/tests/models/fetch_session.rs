@@ -6,5 +6,5 @@ use super::count;
 
 #[test]
 fn counts() {
-    assert_eq!(count::<FetchSession>(Bounds { records: 1 }), 23_112);
+    assert_eq!(count::<FetchSession>(Bounds { records: 1 }), 26_658);
 }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use kraftig_host::hash::HashSet;
 use kraftig_log::ReadSlice;
+use kraftig_spec::fetch_session::Reply;
 use kraftig_wire::messages::fetch_request::FetchRequest;
 use kraftig_wire::messages::fetch_response::FetchResponse;
 
@@ -95,14 +96,11 @@ pub async fn handle(
         fetch.wait(read, offline, leads_more, pin!(hurried)).await
     };
     let slices = found.iter().filter_map(|read| read.outcome.as_ref().ok()?.slice.as_ref());
-    if admit(slices.map(ReadSlice::len).sum()) {
-        fetch.response(found)
-    } else if fetch.context.is_incremental() {
-        // The session has stored none of the results, so its next request reads them again.
-        fetch.response(Vec::new())
-    } else {
-        // As in Kafka, a session does not begin with a response that lacks its partitions.
-        FetchResponse::default().into()
+    let is_throttled = !admit(slices.map(ReadSlice::len).sum());
+    match Reply::of(fetch.context.is_incremental(), is_throttled) {
+        Reply::Results => fetch.response(found),
+        Reply::OnlySession => fetch.response(Vec::new()),
+        Reply::Nothing => FetchResponse::default().into(),
     }
 }
 
