@@ -188,3 +188,10 @@ def test_the_shared_broker_recovers(tmp_path):
     env = {"PYTHONPATH": str(ROOT / "packaging/python"), "KRAFTIG": str(KRAFTIG)}
     result = run(sys.executable, "-m", "pytest", "-p", "kraftig.pytest_plugin", tmp_path / "test_shared.py", env=env, limit=3 * LIMIT_S)
     assert "7 passed" in result.stdout
+
+
+def test_a_missing_command_is_a_warning():
+    process = subprocess.Popen([KRAFTIG, "dev", "--"], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    kill_at_end(process)
+    assert "No command follows --" in process.stderr.readline()
+    assert "bootstrap_servers" in json.loads(process.stdout.readline())

@@ -235,6 +235,17 @@ def test_a_frozen_first_address_delays_no_command(tmp_path):
     assert tools(f"topics --list {flags}")[0] == "t\n"
 
 
+@pytest.mark.long
+def test_the_port_of_a_slow_controller_is_named(tmp_path):
+    tools, slow = Tools(), dev_cluster()
+    slow.pause(101)
+    (tmp_path / "client").write_text(PATIENT)
+    listing = tools.start(f"topics --list -b {slow.nodes()[101].address},{tools.cluster.nodes()[101].address} -c {tmp_path}/client")
+    assert "does not respond" in listing.stderr.readline()
+    slow.resume(101)
+    assert "is a controller's port" in "".join(listing.communicate(timeout=LIMIT_S))
+
+
 @pytest.mark.parametrize("fault", ["stop", "pause"])
 def test_a_partition_without_a_leader_delays_no_other(fault, tmp_path):
     tools = Tools(2, settings={"broker.session.timeout.ms": 3_600_000})
@@ -253,6 +264,19 @@ def test_a_partition_without_a_leader_delays_no_other(fault, tmp_path):
     assert reading.stdout.readline() == following.stdout.readline() == "late\n"
     assert everything.stdout.readline() == "old\n"
     assert reading.wait(LIMIT_S) == 0 and "No leader responds for t-0." in reading.stderr.read()
+
+
+@pytest.mark.long
+def test_a_throttled_consumer_merges_by_timestamp(tmp_path):
+    tools, now = Tools(topics={"t": 2}), int(time.time()) * 1000
+    for index in range(8):
+        tools("produce t --json", lines({"value": "x" * 20_000, "partition": index % 2, "timestamp": now + index}))
+    tools("configs --alter --entity-type clients --entity-name slow --add-config consumer_byte_rate=10000")
+    until("the broker has the quota", lambda: "10000" in tools("configs --describe --entity-type clients")[0])
+    (tmp_path / "client").write_text("client.id=slow\nmax.partition.fetch.bytes=25000\nfetch.max.bytes=25000\n")
+    output, warnings = tools(f"consume t --json -c {tmp_path}/client")
+    assert "out of order" not in warnings
+    assert [json.loads(line)["timestamp"] - now for line in output.splitlines()] == list(range(8))
 
 
 @pytest.mark.long

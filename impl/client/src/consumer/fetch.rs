@@ -1,6 +1,7 @@
 //! Fetches records from the leader of partitions.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
 
 use bytes::Bytes;
 use kraftig_spec::collect::CollectTree as _;
@@ -88,12 +89,13 @@ impl Fetched {
 
 /// Fetches partitions from their offsets. A throttled response may omit partitions.
 pub(super) async fn fetch(
-    leader: &Leader<'_>,
+    leader: &mut Leader<'_>,
     offsets: &[(&Target, i64)],
     may_wait: bool,
 ) -> Result<BTreeMap<Partition, Result<Outcome, Error>>, Error> {
     let options = leader.options;
     let response = leader.send(&request(offsets, options, may_wait)).await?;
+    leader.throttle = Duration::from_millis(response.throttle_time_ms.try_into().unwrap_or(0));
     check(response.error_code, None)?;
     let names: BTreeMap<Uuid, &Str> =
         offsets.iter().map(|(target, _)| (target.topic_id, &target.partition.0)).collect_tree();

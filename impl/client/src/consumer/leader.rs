@@ -2,6 +2,7 @@
 //! does not delay the others.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use kraftig_host::clock;
 use kraftig_spec::collect::CollectTree as _;
@@ -42,13 +43,15 @@ pub(super) struct Leader<'a> {
     pub(super) client: &'a Client,
     pub(super) id: i32,
     pub(super) options: &'a ConsumerOptions,
+    /// The time after its response to a fetch for which the leader reads no further request.
+    pub(super) throttle: Duration,
 }
 
 impl Leader<'_> {
     /// Sends one kind of request: positions are found and validated before records are fetched.
     /// Targets without a result are omitted.
     pub(super) async fn request(
-        &self,
+        &mut self,
         targets: Vec<Target>,
         may_wait: bool,
     ) -> Vec<(Target, Result<Outcome, Error>)> {

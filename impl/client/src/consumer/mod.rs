@@ -63,8 +63,10 @@ pub struct Consumer {
     partitions: BTreeMap<Partition, State>,
     events: VecDeque<Event>,
     requests: JoinSet<Reply>,
-    /// The leaders with a pending request: when it was sent, and its task.
+    /// The leaders with a pending request: from when they can read it, and its task.
     pending: BTreeMap<i32, (Instant, AbortHandle)>,
+    /// The end of the last throttle time of each leader.
+    throttled_until: BTreeMap<i32, Instant>,
     /// The number of requests to each leader.
     request_counts: BTreeMap<i32, usize>,
     group: Option<Group>,
@@ -134,6 +136,7 @@ impl Consumer {
             events: VecDeque::new(),
             requests: JoinSet::new(),
             pending: BTreeMap::new(),
+            throttled_until: BTreeMap::new(),
             request_counts: BTreeMap::new(),
             group,
             change: None,

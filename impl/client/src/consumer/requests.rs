@@ -22,7 +22,8 @@ const OVERDUE_FETCH_DELAY: Duration = Duration::from_secs(3);
 /// The result of a task.
 pub(super) enum Reply {
     Topics(Result<Vec<Topic>, Error>),
-    Leader(i32, Vec<(Target, Result<Outcome, Error>)>),
+    /// The leader, its results, and its throttle time.
+    Leader(i32, Vec<(Target, Result<Outcome, Error>)>, Duration),
     /// The number of the assignment, and the offsets of its partitions.
     Committed(u64, Result<CommittedOffsets, Error>),
 }
@@ -56,10 +57,13 @@ impl Consumer {
             *count += 1;
             let (client, options) = (self.fetching_client.clone(), self.options.clone());
             let task = spawn_in(&mut self.requests, async move {
-                let leader = Leader { client: &client, id, options: &options };
-                Reply::Leader(id, leader.request(targets, may_wait).await)
+                let mut leader =
+                    Leader { client: &client, id, options: &options, throttle: Duration::ZERO };
+                let results = leader.request(targets, may_wait).await;
+                Reply::Leader(id, results, leader.throttle)
             });
-            self.pending.insert(id, (now, task));
+            let read_at = self.throttled_until.get(&id).map_or(now, |until| now.max(*until));
+            self.pending.insert(id, (read_at, task));
         }
         self.request_committed(without_offset);
         retries.into_iter().chain(self.refresh_if_due()).min()
@@ -96,7 +100,13 @@ impl Consumer {
     pub(super) fn is_overdue(&self, state: &State) -> bool {
         let pending = state.leader.and_then(|leader| self.pending.get(&leader));
         let limit = self.options.max_wait + OVERDUE_FETCH_DELAY;
-        pending.is_some_and(|(sent_at, task)| !task.is_finished() && sent_at.elapsed() > limit)
+        pending
+            .is_some_and(|(read_at, task)| !task.is_finished() && Instant::now() > *read_at + limit)
+    }
+
+    /// Returns whether a quota explains why a leader has not responded yet.
+    pub fn is_throttled(&self) -> bool {
+        self.throttled_until.values().any(|until| Instant::now() < *until + OVERDUE_FETCH_DELAY)
     }
 
     /// Returns an error if the consumer cannot continue.
@@ -121,8 +131,11 @@ impl Consumer {
                 self.metadata.complete(None, self.client.options());
                 if self.metadata.is_known() && is_retriable(&error) { Ok(()) } else { Err(error) }
             }
-            Reply::Leader(id, results) => {
+            Reply::Leader(id, results, throttle) => {
                 self.pending.remove(&id);
+                if !throttle.is_zero() {
+                    self.throttled_until.insert(id, Instant::now() + throttle);
+                }
                 results.into_iter().try_for_each(|(target, it)| self.apply_outcome(id, &target, it))
             }
             Reply::Committed(assignment, offsets) => self.apply_committed(assignment, offsets),

@@ -101,7 +101,7 @@ impl<'c> Stored<'c> {
         let (mut texts, mut bytes) = (BTreeMap::new(), 0);
         while !reader.ranges.is_empty() {
             let next = timeout(PATIENCE, reader.next()).await;
-            let is_stalled = next.is_err() && !texts.is_empty();
+            let is_stalled = next.is_err() && !texts.is_empty() && !reader.consumer.is_throttled();
             if is_stalled {
                 let late = names(reader.ranges.keys());
                 warn(&format!("No records of {late} arrive. They will follow out of order."));
