@@ -267,16 +267,16 @@ def test_a_partition_without_a_leader_delays_no_other(fault, tmp_path):
 
 
 @pytest.mark.long
-def test_a_throttled_consumer_merges_by_timestamp(tmp_path):
+def test_a_quota_is_no_timeout_and_keeps_the_order(tmp_path):
     tools, now = Tools(topics={"t": 2}), int(time.time()) * 1000
-    for index in range(8):
-        tools("produce t --json", lines({"value": "x" * 20_000, "partition": index % 2, "timestamp": now + index}))
+    for index in range(3):
+        tools("produce t --json", lines({"key": str(index), "value": "x" * 200_000, "partition": index % 2, "timestamp": now + index}))
     tools("configs --alter --entity-type clients --entity-name slow --add-config consumer_byte_rate=10000")
     until("the broker has the quota", lambda: "10000" in tools("configs --describe --entity-type clients")[0])
-    (tmp_path / "client").write_text("client.id=slow\nmax.partition.fetch.bytes=25000\nfetch.max.bytes=25000\n")
+    (tmp_path / "client").write_text("client.id=slow\nfetch.max.bytes=25000\nrequest.timeout.ms=15000\ndefault.api.timeout.ms=15000\n")
     output, warnings = tools(f"consume t --json -c {tmp_path}/client")
-    assert "out of order" not in warnings
-    assert [json.loads(line)["timestamp"] - now for line in output.splitlines()] == list(range(8))
+    assert [json.loads(line)["key"] for line in output.splitlines()] == list("012")
+    assert {re.sub(r"\d+ s", "N s", line) for line in warnings.splitlines()} == {"Warning: A quota of broker 1 delays this client for N s."}
 
 
 @pytest.mark.long

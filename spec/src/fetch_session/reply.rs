@@ -15,11 +15,11 @@ pub enum Reply {
 
 #[mutable]
 impl Reply {
-    /// `is_incremental`: the fetch continues a session. `is_throttled`: its results exceed the
-    /// client's quota.
+    /// `is_incremental`: the fetch continues a session. `is_throttled`: its client has already
+    /// exceeded a quota.
     ///
-    /// A client that loses its session may not ask for one again. But a session cannot begin
-    /// without results, because later responses contain only what differs from them.
+    /// After a response without a session, franz-go never requests one again. But Java's client
+    /// ignores a new session in a throttled response, so that one would stay unused.
     #[inline]
     pub fn of(is_incremental: bool, is_throttled: bool) -> Self {
         if !is_throttled {

@@ -63,7 +63,7 @@ pub struct Consumer {
     partitions: BTreeMap<Partition, State>,
     events: VecDeque<Event>,
     requests: JoinSet<Reply>,
-    /// The leaders with a pending request: from when they can read it, and its task.
+    /// The leaders with a pending request: when it was sent, and its task.
     pending: BTreeMap<i32, (Instant, AbortHandle)>,
     /// The end of the last throttle time of each leader.
     throttled_until: BTreeMap<i32, Instant>,

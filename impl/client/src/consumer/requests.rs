@@ -18,6 +18,7 @@ use crate::{Error, Partition, check};
 
 /// Time after `fetch.max.wait.ms` at which the consumer checks whether a leader has been replaced.
 const OVERDUE_FETCH_DELAY: Duration = Duration::from_secs(3);
+const MIN_REPORTED_THROTTLE: Duration = Duration::from_secs(10);
 
 /// The result of a task.
 pub(super) enum Reply {
@@ -36,7 +37,9 @@ impl Consumer {
         let mut by_leader: BTreeMap<i32, (Vec<Target>, bool)> = BTreeMap::new();
         let mut without_offset = BTreeMap::new();
         for (partition, state) in &self.partitions {
-            if let Some(retry_at) = state.retry_at.filter(|at| *at > now) {
+            // A request that is sent during the throttle time would use up its timeout.
+            let retry_at = state.retry_at.max(self.end_of_throttle(state));
+            if let Some(retry_at) = retry_at.filter(|at| *at > now) {
                 retries.push(retry_at);
             } else if state.cursor == Cursor::Committed {
                 without_offset.extend(state.topic_id.map(|id| (partition.clone(), id)));
@@ -62,8 +65,7 @@ impl Consumer {
                 let results = leader.request(targets, may_wait).await;
                 Reply::Leader(id, results, leader.throttle)
             });
-            let read_at = self.throttled_until.get(&id).map_or(now, |until| now.max(*until));
-            self.pending.insert(id, (read_at, task));
+            self.pending.insert(id, (now, task));
         }
         self.request_committed(without_offset);
         retries.into_iter().chain(self.refresh_if_due()).min()
@@ -100,13 +102,17 @@ impl Consumer {
     pub(super) fn is_overdue(&self, state: &State) -> bool {
         let pending = state.leader.and_then(|leader| self.pending.get(&leader));
         let limit = self.options.max_wait + OVERDUE_FETCH_DELAY;
-        pending
-            .is_some_and(|(read_at, task)| !task.is_finished() && Instant::now() > *read_at + limit)
+        pending.is_some_and(|(sent_at, task)| !task.is_finished() && sent_at.elapsed() > limit)
     }
 
-    /// Returns whether a quota explains why a leader has not responded yet.
-    pub fn is_throttled(&self) -> bool {
-        self.throttled_until.values().any(|until| Instant::now() < *until + OVERDUE_FETCH_DELAY)
+    /// Returns whether a quota explains why the leader of a partition has not responded yet.
+    pub fn is_throttled(&self, partition: &Partition) -> bool {
+        let end = self.partitions.get(partition).and_then(|state| self.end_of_throttle(state));
+        end.is_some_and(|end| Instant::now() < end + OVERDUE_FETCH_DELAY)
+    }
+
+    fn end_of_throttle(&self, state: &State) -> Option<Instant> {
+        self.throttled_until.get(&state.leader?).copied()
     }
 
     /// Returns an error if the consumer cannot continue.
@@ -135,6 +141,12 @@ impl Consumer {
                 self.pending.remove(&id);
                 if !throttle.is_zero() {
                     self.throttled_until.insert(id, Instant::now() + throttle);
+                }
+                if throttle >= MIN_REPORTED_THROTTLE {
+                    let seconds = throttle.as_secs();
+                    self.warn(&format!(
+                        "A quota of broker {id} delays this client for {seconds} s."
+                    ));
                 }
                 results.into_iter().try_for_each(|(target, it)| self.apply_outcome(id, &target, it))
             }

@@ -101,7 +101,7 @@ impl<'c> Stored<'c> {
         let (mut texts, mut bytes) = (BTreeMap::new(), 0);
         while !reader.ranges.is_empty() {
             let next = timeout(PATIENCE, reader.next()).await;
-            let is_stalled = next.is_err() && !texts.is_empty() && !reader.consumer.is_throttled();
+            let is_stalled = next.is_err() && !texts.is_empty() && !reader.is_throttled();
             if is_stalled {
                 let late = names(reader.ranges.keys());
                 warn(&format!("No records of {late} arrive. They will follow out of order."));
@@ -180,7 +180,6 @@ impl Reader<'_> {
     /// Returns the next batch, and the offsets in it that are requested and new. The call can
     /// be cancelled without loss.
     pub(super) async fn next(&mut self) -> Result<Option<(Fetched, Range<i64>)>, Failure> {
-        let start = *self.waiting_since.get_or_insert_with(Instant::now);
         while !self.ranges.is_empty() {
             if let Some(Event::Records(fetched)) = self.consumer.poll(POLL_INTERVAL).await?
                 && let Some(unread) = self.ranges.get_mut(&fetched.partition)
@@ -208,11 +207,19 @@ impl Reader<'_> {
                 self.ranges.clear();
                 break;
             };
-            if start.elapsed() > self.stored.timeout {
+            if self.is_throttled() {
+                self.waiting_since = None;
+            }
+            if self.waiting_since.get_or_insert_with(Instant::now).elapsed() > self.stored.timeout {
                 return Err(timed_out(self.stored.timeout_name, self.stored.timeout, &why));
             }
         }
         Ok(None)
+    }
+
+    /// Returns whether quotas delay all partitions that have not been read to their end.
+    fn is_throttled(&self) -> bool {
+        self.ranges.keys().all(|partition| self.consumer.is_throttled(partition))
     }
 }
 
