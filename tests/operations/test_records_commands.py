@@ -276,7 +276,7 @@ def test_a_quota_is_no_timeout_and_keeps_the_order(tmp_path):
     (tmp_path / "client").write_text("client.id=slow\nfetch.max.bytes=25000\nrequest.timeout.ms=15000\ndefault.api.timeout.ms=15000\n")
     output, warnings = tools(f"consume t --json -c {tmp_path}/client")
     assert [json.loads(line)["key"] for line in output.splitlines()] == list("012")
-    assert {re.sub(r"\d+ s", "N s", line) for line in warnings.splitlines()} == {"Warning: A quota of broker 1 delays this client for N s."}
+    assert {re.sub(r"\d+ s", "N s", line) for line in warnings.splitlines()} == {"A quota of broker 1 delays this client for N s."}
 
 
 @pytest.mark.long
