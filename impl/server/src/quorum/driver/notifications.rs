@@ -75,7 +75,8 @@ impl<E: Environment> Driver<E> {
     /// Sends new committed batches to the controller.
     pub(super) fn send_committed(&mut self, to: Offset) -> Result<(), QuorumError> {
         // The status must be up to date when the controller receives the batches, so that it can
-        // detect the last one.
+        // detect the last one. Readers of a high watermark rely on the voters below it.
+        self.publish_voters();
         self.publish_status();
         let LogSummary { start, latest, .. } = *self.state.log();
         if self.delivered < start.end {
