@@ -10,6 +10,7 @@ use kraftig_http::{Exchange, Head, Limits, Status};
 
 use super::page::Page;
 use super::{Observed, figures};
+use crate::threads::yielding;
 
 const LIMITS: Limits = Limits { connections: 32, timeout: Duration::from_secs(30) };
 
@@ -20,7 +21,7 @@ const METRICS: Head<'_> =
 /// Serves requests until it is dropped.
 pub(super) async fn serve(listener: TcpListener, observed: Arc<Observed>) {
     let handle = |exchange| respond(exchange, &observed);
-    match kraftig_http::serve(LIMITS, || listener.accept(), handle).await {}
+    match yielding(kraftig_http::serve(LIMITS, || listener.accept(), handle)).await {}
 }
 
 async fn respond(mut exchange: Exchange, observed: &Observed) -> io::Result<()> {

@@ -18,7 +18,7 @@ use crate::config::Config;
 use stalls::Reserve;
 pub(crate) use stalls::{
     WorkInProgress, is_disk_stalled, is_stalled, on_busy_disk, on_disk, try_on_disk, wait,
-    without_blocking_others, yield_now,
+    without_blocking_others, yield_now, yielding,
 };
 
 /// Stack size of a worker. No request has a deep call stack.

@@ -135,18 +135,24 @@ pub(crate) fn without_blocking_others<T>(work: impl FnOnce() -> T) -> T {
     }
 }
 
-/// Lets other tasks run, like [`tokio::task::yield_now`]. The task remains in the queue of its
-/// worker, so the reserve must wake it if a disk blocks the worker in the meantime.
+/// Lets other tasks run, like [`tokio::task::yield_now`].
 pub(crate) async fn yield_now() {
-    let mut yielding = pin!(tokio::task::yield_now());
+    yielding(tokio::task::yield_now()).await;
+}
+
+/// Runs `work`, which may yield or use up its budget. Its task then remains with its worker, so the
+/// reserve must wake it if a disk blocks the worker in the meantime.
+pub(crate) async fn yielding<F: Future>(work: F) -> F::Output {
+    let mut work = pin!(work);
     let mut yielded = None;
     std::future::poll_fn(|context| {
-        let polled = yielding.as_mut().poll(context);
+        // The drop removes all entries of this task, so it must precede the next one.
+        drop(yielded.take());
+        let polled = work.as_mut().poll(context);
         yielded = polled.is_pending().then(|| Yielded::new(context.waker()));
         polled
     })
-    .await;
-    drop(yielded);
+    .await
 }
 
 /// A task in [`Thread::yielded`]. Removed on drop.
@@ -468,6 +474,24 @@ mod tests {
             blocking.tick(&[on(Disk::UNKNOWN), on(slow), on(slow)]);
         }
         assert!(blocking.includes(slow) && !blocking.includes(other));
+    }
+
+    #[test]
+    fn the_reserve_can_wake_a_task_after_each_of_its_yields() {
+        let task = Arc::new(Flag::default());
+        let waker = Waker::from(task.clone());
+        let is_woken_by_reserve = || {
+            task.0.store(false, Ordering::SeqCst);
+            MONITOR.wake_yielded();
+            task.is_woken()
+        };
+        let mut work = Box::pin(yielding(std::future::pending::<()>()));
+        for _ in 0..3 {
+            assert!(work.as_mut().poll(&mut Context::from_waker(&waker)).is_pending());
+            assert!(is_woken_by_reserve());
+        }
+        drop(work);
+        assert!(!is_woken_by_reserve());
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
