@@ -87,6 +87,7 @@ pub struct Driver<E: Environment> {
     /// Uncommitted changes of the voters.
     changes: Vec<Change>,
     shown_voters: Option<Arc<Voters>>,
+    shown_status: Option<QuorumStatus>,
     fetch_bytes: usize,
     /// Whether appended records are not flushed.
     flush: bool,
@@ -148,6 +149,7 @@ impl<E: Environment> Driver<E> {
             replicas: Replicas::default(),
             changes: Vec::new(),
             shown_voters: None,
+            shown_status: None,
             fetch_bytes: options.fetch_bytes,
             flush: false,
             delivered: Offset::ZERO,

@@ -95,7 +95,11 @@ impl<E: Environment> Driver<E> {
     pub fn publish_voters(&mut self) {
         let voters = self.storage.voters();
         if !self.shown_voters.as_ref().is_some_and(|shown| Arc::ptr_eq(shown, voters)) {
-            let voters = voters.clone();
+            let (voters, was_voter) = (voters.clone(), self.storage.was_voter());
+            // A controller that saw its removal before `was_voter` would join again.
+            if let Some(shown) = self.shown_status {
+                self.env.status(QuorumStatus { was_voter, ..shown });
+            }
             self.env.voters(&voters);
             self.shown_voters = Some(voters);
         }
@@ -130,7 +134,7 @@ impl<E: Environment> Driver<E> {
         self.report(trouble);
         let state = &self.state;
         let has_contact = matches!(state.role(), Role::Follower { contact: Contact::Fetched, .. });
-        self.env.status(QuorumStatus {
+        let status = QuorumStatus {
             epoch: state.election().epoch,
             leader: state.election().leader.filter(|_| !state.is_contradicted()),
             high_watermark: state.high_watermark(),
@@ -148,6 +152,8 @@ impl<E: Environment> Driver<E> {
             is_repairing: state.loss().is_some(),
             needs_snapshot: self.damaged_before.is_some(),
             is_following: state.is_leader() || has_contact && !self.refuses_leader,
-        });
+        };
+        self.shown_status = Some(status);
+        self.env.status(status);
     }
 }

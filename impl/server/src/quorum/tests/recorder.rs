@@ -23,6 +23,8 @@ pub(super) struct Recorder {
     pub(super) committed: Vec<CommittedBatch>,
     pub(super) status: QuorumStatus,
     pub(super) voters: Arc<Voters>,
+    /// Each pair of the two that another thread could have read.
+    pub(super) shown: Vec<(QuorumStatus, Arc<Voters>)>,
     pub(super) claim: Option<Claim>,
     pub(super) trouble: Option<String>,
 }
@@ -58,10 +60,12 @@ impl Environment for Recorder {
 
     fn status(&mut self, status: QuorumStatus) {
         self.status = status;
+        self.shown.push((status, self.voters.clone()));
     }
 
     fn voters(&mut self, voters: &Arc<Voters>) {
         self.voters = voters.clone();
+        self.shown.push((self.status, voters.clone()));
     }
 
     fn claim(&mut self, claim: Claim) {

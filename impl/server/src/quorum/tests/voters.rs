@@ -312,6 +312,26 @@ fn a_follower_takes_voters_from_its_leader_and_back_where_the_log_is_cut() {
 }
 
 #[test]
+fn a_removal_is_shown_after_the_mark_of_a_former_voter_and_before_its_commit() {
+    let directory = tempfile::tempdir().unwrap();
+    snapshot(directory.path(), 0, 0, Some(&voters([1, 2, 3])));
+    let mut driver = started(directory.path());
+    follow(&mut driver, 1);
+    let records = Some(naming(0, 1, &voters([1, 2, 3])));
+    fetched(&mut driver, FetchAnswer { records, ..NOTHING });
+    assert!(!driver.env().status.was_voter);
+    driver.env().shown.clear();
+    let (records, high_watermark) = (Some(naming(1, 1, &voters([2, 3]))), Some(Offset(2)));
+    fetched(&mut driver, FetchAnswer { high_watermark, records, ..NOTHING });
+    assert_eq!(driver.env().status.high_watermark, high_watermark);
+    for (status, shown) in &driver.env().shown {
+        let is_removed = **shown == voters([2, 3]);
+        assert!(!is_removed || status.was_voter, "{status:?}");
+        assert!(is_removed || status.high_watermark < high_watermark, "{status:?}");
+    }
+}
+
+#[test]
 fn invalid_voters_are_rejected() {
     let twice = Voters { voters: [voter(2, 1), voter(2, 2)].into(), ..voters([]) };
     let negative = Voters { voters: vec![voter(-1, 1)], ..voters([]) };
