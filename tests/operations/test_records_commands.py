@@ -268,15 +268,33 @@ def test_a_partition_without_a_leader_delays_no_other(fault, tmp_path):
 
 @pytest.mark.long
 def test_a_quota_is_no_timeout_and_keeps_the_order(tmp_path):
-    tools, now = Tools(topics={"t": 2}), int(time.time()) * 1000
+    tools, now = Tools(2), int(time.time()) * 1000
+    tools("topics --create --topic t --replica-assignment 1,1,2")
+    # This partition ends with a marker, and its leader has nothing to throttle.
+    tools.transact(tools.transactional(), "commit", {"key": "first", "partition": 2, "timestamp": now - 1})
     for index in range(3):
         tools("produce t --json", lines({"key": str(index), "value": "x" * 200_000, "partition": index % 2, "timestamp": now + index}))
     tools("configs --alter --entity-type clients --entity-name slow --add-config consumer_byte_rate=10000")
     until("the broker has the quota", lambda: "10000" in tools("configs --describe --entity-type clients")[0])
     (tmp_path / "client").write_text("client.id=slow\nfetch.max.bytes=25000\nrequest.timeout.ms=15000\ndefault.api.timeout.ms=15000\n")
     output, warnings = tools(f"consume t --json -c {tmp_path}/client")
-    assert [json.loads(line)["key"] for line in output.splitlines()] == list("012")
+    assert [json.loads(line)["key"] for line in output.splitlines()] == ["first", *"012"]
     assert {re.sub(r"\d+ s", "N s", line) for line in warnings.splitlines()} == {"A quota of broker 1 delays this client for N s."}
+
+
+@pytest.mark.long
+def test_a_long_throttle_of_one_broker_does_not_hide_that_another_is_frozen(tmp_path):
+    tools = Tools(2, settings={"broker.session.timeout.ms": 3_600_000})
+    tools("configs --alter --entity-type clients --entity-name slow --add-config consumer_byte_rate=1000")
+    tools("topics --create --topic t --replica-assignment 1,2")
+    for partition, size in [(0, 900_000)] * 2 + [(1, 10_000)] * 30:
+        tools(f"produce t -p {partition}", "x" * size)
+    (tmp_path / "client").write_text("client.id=slow\nfetch.max.bytes=1000\ndefault.api.timeout.ms=20000\n")
+    reading = tools.start(f"consume t -c {tmp_path}/client", stdout=subprocess.DEVNULL)
+    assert any("A quota of broker 1" in line for line in reading.stderr)
+    tools.cluster.pause(2)
+    assert reading.wait(LIMIT_S) == 1
+    assert "t-1" in reading.stderr.read().splitlines()[-1]
 
 
 @pytest.mark.long

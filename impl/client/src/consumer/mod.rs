@@ -14,6 +14,7 @@ mod position;
 mod requests;
 mod share;
 mod stall;
+mod throttle;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
@@ -41,6 +42,7 @@ pub use share::{
     Acknowledged, Acknowledgement, Closed, ShareConsumer, ShareConsumerOptions, ShareEvent,
 };
 use stall::Stall;
+use throttle::Throttle;
 
 /// Reads records from topics, alone or as a member of a consumer group.
 ///
@@ -65,8 +67,7 @@ pub struct Consumer {
     requests: JoinSet<Reply>,
     /// The leaders with a pending request: when it was sent, and its task.
     pending: BTreeMap<i32, (Instant, AbortHandle)>,
-    /// The end of the last throttle time of each leader.
-    throttled_until: BTreeMap<i32, Instant>,
+    throttles: BTreeMap<i32, Throttle>,
     /// The number of requests to each leader.
     request_counts: BTreeMap<i32, usize>,
     group: Option<Group>,
@@ -136,7 +137,7 @@ impl Consumer {
             events: VecDeque::new(),
             requests: JoinSet::new(),
             pending: BTreeMap::new(),
-            throttled_until: BTreeMap::new(),
+            throttles: BTreeMap::new(),
             request_counts: BTreeMap::new(),
             group,
             change: None,

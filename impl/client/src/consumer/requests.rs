@@ -12,6 +12,7 @@ use super::leader::{Leader, Outcome};
 use super::options::Reset;
 use super::partition::{Cursor, State, Step, Target};
 use super::position::{EpochOffset, Position};
+use super::throttle::Throttle;
 use super::{Consumer, Event, Source, Start, is_retriable, is_unknown_topic, name, with_context};
 use crate::topic::Topic;
 use crate::{Error, Partition, check};
@@ -38,7 +39,7 @@ impl Consumer {
         let mut without_offset = BTreeMap::new();
         for (partition, state) in &self.partitions {
             // A request that is sent during the throttle time would use up its timeout.
-            let retry_at = state.retry_at.max(self.end_of_throttle(state));
+            let retry_at = state.retry_at.max(self.throttle(state).map(|it| it.until));
             if let Some(retry_at) = retry_at.filter(|at| *at > now) {
                 retries.push(retry_at);
             } else if state.cursor == Cursor::Committed {
@@ -105,14 +106,17 @@ impl Consumer {
         pending.is_some_and(|(sent_at, task)| !task.is_finished() && sent_at.elapsed() > limit)
     }
 
-    /// Returns whether a quota explains why the leader of a partition has not responded yet.
-    pub fn is_throttled(&self, partition: &Partition) -> bool {
-        let end = self.partitions.get(partition).and_then(|state| self.end_of_throttle(state));
-        end.is_some_and(|end| Instant::now() < end + OVERDUE_FETCH_DELAY)
+    /// Returns whether the consumer waits for some of these partitions, and only because of quotas.
+    pub fn is_throttled<'a>(&self, partitions: impl Iterator<Item = &'a Partition>) -> bool {
+        let now = Instant::now();
+        let states = partitions.filter_map(|partition| self.partitions.get(partition));
+        let mut unread = states.filter(|state| !state.is_at_end()).peekable();
+        unread.peek().is_some()
+            && unread.all(|state| self.throttle(state).is_some_and(|it| it.explains_delay(now)))
     }
 
-    fn end_of_throttle(&self, state: &State) -> Option<Instant> {
-        self.throttled_until.get(&state.leader?).copied()
+    pub(super) fn throttle(&self, state: &State) -> Option<Throttle> {
+        self.throttles.get(&state.leader?).copied()
     }
 
     /// Returns an error if the consumer cannot continue.
@@ -139,8 +143,10 @@ impl Consumer {
             }
             Reply::Leader(id, results, throttle) => {
                 self.pending.remove(&id);
+                let previous = self.throttles.remove(&id);
                 if !throttle.is_zero() {
-                    self.throttled_until.insert(id, Instant::now() + throttle);
+                    let (until, has_results) = (Instant::now() + throttle, !results.is_empty());
+                    self.throttles.insert(id, Throttle::after(previous, until, has_results));
                 }
                 if throttle >= MIN_REPORTED_THROTTLE {
                     let seconds = throttle.as_secs();

@@ -108,6 +108,9 @@ impl Consumer {
             Some(id) if self.is_overdue(state) => {
                 format!("Broker {id}, the leader of {name}, does not respond.")
             }
+            Some(id) if self.throttle(state).is_some_and(|it| it.is_lasting(Instant::now())) => {
+                format!("A quota of broker {id} withholds the records of {name}.")
+            }
             Some(_) if state.is_ahead_of_leader() => {
                 format!("The position in {name} has a later epoch than the partition's leader.")
             }

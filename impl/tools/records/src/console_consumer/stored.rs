@@ -217,9 +217,8 @@ impl Reader<'_> {
         Ok(None)
     }
 
-    /// Returns whether quotas delay all partitions that have not been read to their end.
     fn is_throttled(&self) -> bool {
-        self.ranges.keys().all(|partition| self.consumer.is_throttled(partition))
+        self.consumer.is_throttled(self.ranges.keys())
     }
 }
 
