@@ -1,5 +1,5 @@
 # docker build -f packaging/Dockerfile -t kraftig .
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends busybox-static ca-certificates musl-tools netcat-openbsd python3
 COPY . /src
 # The context has no .git. For a commit in --version: --build-arg KRAFTIG_COMMIT=$(git rev-parse --short=8 HEAD)

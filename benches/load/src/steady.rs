@@ -259,7 +259,7 @@ fn check(response: &[u8], partitions: usize) -> Result<()> {
     if response.len() != partitions_at + partitions * PARTITION_BYTES + THROTTLE_BYTES {
         return Err(format!("{} bytes for {partitions} partitions", response.len()).into());
     }
-    for part in response[partitions_at..].chunks_exact(PARTITION_BYTES) {
+    for part in response[partitions_at..].as_chunks::<PARTITION_BYTES>().0 {
         let index = i32::from_be_bytes([part[0], part[1], part[2], part[3]]);
         let error = i16::from_be_bytes([part[4], part[5]]);
         if error != 0 {

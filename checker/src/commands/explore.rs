@@ -227,7 +227,7 @@ impl Explorer {
             let changes = (after.length == 1).then(|| differences(&path.lanes, now, &step));
             next.push(Next { name, changes, drawing, shows_bug, violated: after.violated });
         }
-        let why = violated.first().map(|(_, why)| why.clone()).unwrap_or_default();
+        let why = violated.first().map_or_default(|(_, why)| why.clone());
         let walked = Counterexample {
             title: "The path to this state".to_owned(),
             why,

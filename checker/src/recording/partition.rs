@@ -117,7 +117,7 @@ impl Replica {
         let isr = known.iter().flat_map(|known| &known.isr).map(NodeId::to_string);
         vec![
             ("role", role.to_owned()),
-            ("epoch", known.map(|known| known.leader_epoch.to_string()).unwrap_or_default()),
+            ("epoch", known.map_or_default(|known| known.leader_epoch.to_string())),
             ("ISR", isr.collect::<Vec<_>>().join(", ")),
             ("log", log_text(&self.epochs, self.end)),
             ("high watermark", self.high_watermark.to_string()),

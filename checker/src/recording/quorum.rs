@@ -142,10 +142,10 @@ fn fields(state: &State) -> Fields {
     vec![
         ("role", role.to_owned()),
         ("epoch", election.epoch.to_string()),
-        ("leader", leader.map(|id| id.to_string()).unwrap_or_default()),
-        ("voted", election.voted.map(|key| key.id.to_string()).unwrap_or_default()),
+        ("leader", leader.map_or_default(|id| id.to_string())),
+        ("voted", election.voted.map_or_default(|key| key.id.to_string())),
         ("log", log_text(&epochs, log.end)),
-        ("high watermark", state.high_watermark().map(|it| it.to_string()).unwrap_or_default()),
+        ("high watermark", state.high_watermark().map_or_default(|it| it.to_string())),
     ]
 }
 
@@ -175,7 +175,7 @@ fn response_key<R>(request: &Request, response: &Response<R>) -> u64 {
 
 fn response_text<R>(response: &Response<R>) -> String {
     if response.error != Error::None {
-        let leader = response.leader.map(|id| format!(", leader is {id}")).unwrap_or_default();
+        let leader = response.leader.map_or_default(|id| format!(", leader is {id}"));
         return variant(response.error) + &leader;
     }
     match &response.answer {

@@ -106,9 +106,9 @@ impl Node {
         vec![
             ("role", self.role.to_owned()),
             ("epoch", view.epoch.to_string()),
-            ("voted", self.voted.map(|id| id.to_string()).unwrap_or_default()),
+            ("voted", self.voted.map_or_default(|id| id.to_string())),
             ("log", log_text(&view.log, view.end)),
-            ("high watermark", self.committed.map(|end| end.to_string()).unwrap_or_default()),
+            ("high watermark", self.committed.map_or_default(|end| end.to_string())),
         ]
     }
 }

@@ -8,9 +8,8 @@ use crate::simulated::Process;
 #[inline]
 pub fn is_simulated() -> bool {
     #[cfg(feature = "simulated")]
-    if Process::current().is_some() {
-        return true;
-    }
+    return Process::current().is_some();
+    #[cfg(not(feature = "simulated"))]
     false
 }
 

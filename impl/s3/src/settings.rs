@@ -121,7 +121,7 @@ fn bucket_url(s3: &S3, service: &str) -> Option<String> {
     let uri: Uri = service.parse().ok()?;
     let scheme = uri.scheme_str().filter(|scheme| ["http", "https"].contains(scheme))?;
     let (authority, host) = (uri.authority()?.as_str(), uri.host()?);
-    let port = uri.port_u16().map(|port| format!(":{port}")).unwrap_or_default();
+    let port = uri.port_u16().map_or_default(|port| format!(":{port}"));
     let is_address = host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
     let is_plain = authority == format!("{host}{port}") && uri.query().is_none();
     let is_host = is_address || is_name(host);

@@ -188,7 +188,7 @@ impl Sink {
         let mut end = file.seek(SeekFrom::End(0))?;
         let mut last = [0];
         file.read_exact_at(&mut last, end - 1)?;
-        if last != [b'\n'] {
+        if last != *b"\n" {
             // The last line is incomplete after a crash. Terminate it.
             file.write_all(b"\n")?;
             end += 1;

@@ -157,7 +157,7 @@ impl Objects {
     ) -> Result<T, StoreError> {
         tokio::time::timeout(self.timeout, call).await.unwrap_or_else(|_| {
             let timeout_ms = self.timeout.as_millis();
-            let at = self.store.address().map(|it| format!(" at {it}")).unwrap_or_default();
+            let at = self.store.address().map_or_default(|it| format!(" at {it}"));
             let message = format!(
                 "Cannot {verb} {object}{at}: no response within {timeout_ms} ms. {DEADLINE_REMEDY}"
             );

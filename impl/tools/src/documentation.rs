@@ -125,7 +125,7 @@ fn row(argument: &Arg) -> String {
         Some(long) => format!("`--{long}`"),
         None => format!("`{value}`"),
     };
-    let short = argument.get_short().map(|short| format!("`-{short}`, ")).unwrap_or_default();
+    let short = argument.get_short().map_or_default(|short| format!("`-{short}`, "));
     let help = argument.get_long_help().or(argument.get_help()).unwrap_or_default().to_string();
     let (help, described) = help.split_once(" [default: ").unwrap_or((&help, ""));
     let defaults = argument.get_default_values().iter().map(|value| value.to_string_lossy());

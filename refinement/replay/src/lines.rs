@@ -53,7 +53,7 @@ impl Lines {
 
     /// Returns the trace and the number of the last line, counted from 1.
     pub(crate) fn place(&self) -> (PathBuf, u64) {
-        (self.traces.front().map(|trace| trace.name.clone()).unwrap_or_default(), self.read)
+        (self.traces.front().map_or_default(|trace| trace.name.clone()), self.read)
     }
 
     pub fn read_line(&mut self) -> Result<Option<Vec<u8>>, ReplayError> {

@@ -198,7 +198,7 @@ impl Cluster {
         }
         self.accidents.next = self.random.pick(&KINDS);
         *kind.count(&mut self.counts) += 1;
-        let held = self.nodes[victim].claim.as_ref().map(|it| it.committed).unwrap_or_default();
+        let held = self.nodes[victim].claim.as_ref().map_or_default(|it| it.committed);
         let committed = self.log.committed();
         let stage = self.strike(kind, victim)?;
         self.accidents.current = Some(Accident { victim, kind, held, committed, stage });

@@ -44,7 +44,7 @@ impl Cluster {
             return Ok(());
         }
         let accident = self.accidents.current.filter(|accident| accident.victim == node);
-        let held = accident.map(|accident| accident.held).unwrap_or_default();
+        let held = accident.map_or_default(|accident| accident.held);
         let (node, log) = (id(node), caller.log);
         match &response.answer {
             Answer::Vote(VoteAnswer { granted: true }) if log < held => {

@@ -416,7 +416,7 @@ impl Cluster {
             self.check_alarm(node, trouble, description)?;
         }
         for (blocked, (to, correlation, request, claim)) in requests {
-            let log = claim.as_ref().map(|claim| claim.log).unwrap_or_default();
+            let log = claim.as_ref().map_or_default(|claim| claim.log);
             let (caller_id, to) = (Caller { node, incarnation, correlation, log }, index(to));
             self.nodes[node].last_requests.insert(to, caller_id);
             if self.network.closed == Some(to) {

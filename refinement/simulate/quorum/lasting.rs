@@ -42,7 +42,7 @@ pub(crate) fn pauses(
 }
 
 fn describe_failure(cli: &Cli, scenario: Scenario, seed: u64, run: &Run) -> String {
-    let failure = run.failure.as_ref().map(ToString::to_string).unwrap_or_default();
+    let failure = run.failure.as_ref().map_or_default(ToString::to_string);
     let fault = cli.fault.as_ref().map_or(String::new(), |fault| format!(" --fault {fault}"));
     format!(
         "seed {seed}: {failure}\n{}\n\nThe same run again, with its traces:\n  \

@@ -22,7 +22,7 @@ fn view(node: &str, sent: u64, horizon: u64) -> View {
 }
 
 fn rule(result: Result<(), Anomaly>) -> String {
-    result.err().map(|anomaly| anomaly.rule).unwrap_or_default()
+    result.err().map_or_default(|anomaly| anomaly.rule)
 }
 
 fn key() -> (Str, Partition) {

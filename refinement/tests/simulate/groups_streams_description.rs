@@ -9,7 +9,7 @@ fn broken_rule(active: &[&str], standby: &[&str]) -> String {
         processes.iter().map(|process| (("topic".into(), 0), Str::from(*process))).collect()
     });
     let description = Description { state: Str::default(), members: 3, active, standby };
-    description.check().err().map(|anomaly| anomaly.rule).unwrap_or_default()
+    description.check().err().map_or_default(|anomaly| anomaly.rule)
 }
 
 #[test]

@@ -35,7 +35,7 @@ fn history(settings: GroupSettings) -> History {
 }
 
 fn rule(result: Result<(), Anomaly>) -> String {
-    result.err().map(|anomaly| anomaly.rule).unwrap_or_default()
+    result.err().map_or_default(|anomaly| anomaly.rule)
 }
 
 /// Short forms of the requests of a member.

@@ -97,7 +97,7 @@ impl State {
 impl<P> Step<'_, P> {
     /// Begins a survey, because another node knows that this one had more records.
     pub(super) fn forget(&mut self) {
-        let had = self.state.loss().map(|loss| loss.had).unwrap_or_default();
+        let had = self.state.loss().map_or_default(|loss| loss.had);
         self.state.loss = Some(Box::new(Loss::new(had, true)));
         self.withdraw();
     }

@@ -33,7 +33,7 @@ pub fn replay(transaction: &mut Transaction, record: Option<&Value>) {
     let prepared = value.as_ref().filter(|value| value.state.is_prepared());
     *transaction = Transaction {
         former: value.as_ref().and_then(Value::former),
-        unmarked: prepared.map(|value| value.partitions.clone()).unwrap_or_default(),
+        unmarked: prepared.map_or_default(|value| value.partitions.clone()),
         value,
     };
 }

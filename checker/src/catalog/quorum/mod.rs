@@ -121,7 +121,7 @@ impl Flags for QuorumFlags {
 /// Returns whether the events that a property concerns can occur within the bounds.
 fn applies(property: Property, bounds: Bounds, network: Network) -> bool {
     let first = bounds.voters.map_or(bounds.nodes, |(first, _)| first);
-    let changes = bounds.voters.map(|(_, changes)| changes).unwrap_or_default();
+    let changes = bounds.voters.map_or_default(|(_, changes)| changes);
     match property {
         Property::SnapshotEqualsPrefix | Property::SnapshotCoversLogStart => {
             bounds.snapshots != Snapshots::None && bounds.epochs >= 1

@@ -53,7 +53,7 @@ async fn respond(mut exchange: Exchange, hosts: &Hosts, site: Arc<dyn Site>) -> 
     } else {
         (Status::MethodNotAllowed, plain("pages can only be read: GET\n"))
     };
-    let refresh = page.refresh.map(|seconds| format!("Refresh: {seconds}\r\n")).unwrap_or_default();
+    let refresh = page.refresh.map_or_default(|seconds| format!("Refresh: {seconds}\r\n"));
     let headers = &format!("X-Frame-Options: DENY\r\n{refresh}");
     exchange.respond(Head { status, media_type: page.kind, headers }, &page.text).await?;
     exchange.finish().await

@@ -148,7 +148,7 @@ impl Model for Adapter {
 
     fn as_svg(&self, path: Path<State, Step>) -> Option<String> {
         let steps = path.into_actions();
-        let why = steps.last().map(|step| step.description().why.clone()).unwrap_or_default();
+        let why = steps.last().map_or_default(|step| step.description().why.clone());
         let start = (self.graph.start.restore)().draw();
         let steps = steps.iter().map(|step| step.description().drawn.clone());
         let path = Diagram::new(self.graph.lanes(), [start].into_iter().chain(steps).collect());

@@ -42,7 +42,7 @@ pub(super) fn run(args: &ReplayArgs, read: Result<Run, NotFollowed>) -> Status {
         let page = html::replay::of_replay(&verdict, &notes, drawn.as_slice(), &[]);
         html::Page::create(path)?.write(&page)?;
     }
-    let mut text = followed.as_ref().map(models::lines).unwrap_or_default();
+    let mut text = followed.as_ref().map_or_default(models::lines);
     for (index, assumption) in assumptions.iter().enumerate() {
         let _ = writeln!(text, "{:<12} {assumption}", if index == 0 { "assumed" } else { "" });
     }

@@ -112,7 +112,7 @@ impl Row {
     /// Formats the size with its unit.
     pub(super) fn size_text(&self) -> String {
         let text = |(count, unit): (u64, &str)| singular(&format!("{} {unit}", grouped(count)));
-        self.size.map(text).unwrap_or_default()
+        self.size.map_or_default(text)
     }
 
     pub(super) fn json(&self) -> Value {

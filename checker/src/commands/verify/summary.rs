@@ -108,7 +108,7 @@ pub fn verdict(rows: &[Row], nodes: u8, mutant: Option<&str>, is_interrupted: bo
         problems(|_| true)
     };
     if let Some(gap) = gap {
-        let missed = missed.map(|missed| format!("; {missed}")).unwrap_or_default();
+        let missed = missed.map_or_default(|missed| format!("; {missed}"));
         return Verdict::new("partial", &format!("{gap}; what was checked is clean{missed}"), 3);
     }
     if let Some(missed) = missed {

@@ -86,7 +86,7 @@ pub fn read(paths: &[PathBuf]) -> Result<Run, NotFollowed> {
                 }
                 (_, Entry::Step(NodeStep { node, step })) => {
                     extent.add(&step);
-                    nodes.extend(Some(node).filter(|_| nodes.len() <= MAX_REPLICAS));
+                    nodes.extend((nodes.len() <= MAX_REPLICAS).then_some(node));
                 }
             }
         }

@@ -166,7 +166,7 @@ impl Path {
     }
 
     pub(super) fn view(&self, id: NodeId) -> View {
-        let last = self.index(id).map(|node| self.nodes[node].last).unwrap_or_default();
+        let last = self.index(id).map_or_default(|node| self.nodes[node].last);
         View { epoch: self.epoch(id), log: self.records.epochs(last), end: last.position.end }
     }
 

@@ -228,7 +228,7 @@ fn put_varint(buffer: &mut BytesMut, value: i64) {
 }
 
 fn varint_size(value: i64) -> usize {
-    (u64::BITS - (zigzag(value) | 1).leading_zeros()).div_ceil(7) as usize
+    (zigzag(value) | 1).bit_width().div_ceil(7) as usize
 }
 
 fn zigzag(value: i64) -> u64 {

@@ -105,7 +105,7 @@ pub enum ProduceError {
 }
 
 fn reason(last: Option<&Error>) -> String {
-    last.map(|error| format!(" Last error: {error}")).unwrap_or_default()
+    last.map_or_default(|error| format!(" Last error: {error}"))
 }
 
 /// The state that a producer shares with its sender.

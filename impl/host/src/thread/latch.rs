@@ -2,7 +2,11 @@
 
 #![cfg_attr(
     not(feature = "simulated"),
-    allow(clippy::unused_async, reason = "only simulated threads await")
+    allow(
+        clippy::unused_async,
+        clippy::unused_async_trait_impl,
+        reason = "only simulated threads await"
+    )
 )]
 
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -64,7 +64,7 @@ pub(crate) fn settle(
     let logs = found.iter().filter(|file| file.is_log());
     let bases: Vec<i64> = logs.map(|file| file.base).collect();
     found.retain(|file| file.kind.ends_with("index") && bases.binary_search(&file.base).is_err());
-    let missing = manifest.map(|manifest| manifest.missing(&bases)).unwrap_or_default();
+    let missing = manifest.map_or_default(|manifest| manifest.missing(&bases));
     found.retain(|file| missing.iter().all(|segment| segment.start != file.base));
     remove_all(&found)?;
     if let Some(first) = found.first() {

@@ -124,7 +124,7 @@ impl Server {
         let id = credential(CLIENT_ID, "clientId")?;
         let secret = credential(CLIENT_SECRET, "clientSecret")?;
         let scope = text("sasl.oauthbearer.scope").or(text("jaas.scope"));
-        let scope = scope.map(|scope| format!("&scope={}", encode(scope))).unwrap_or_default();
+        let scope = scope.map_or_default(|scope| format!("&scope={}", encode(scope)));
         Ok(Self {
             web,
             authorization: format!("Basic {}", STANDARD.encode(format!("{id}:{secret}"))),

@@ -167,7 +167,7 @@ pub(crate) fn load_revocation_lists(
 #[cfg(any(test, fuzzing))]
 pub(crate) fn fuzz(bytes: &[u8]) {
     // Without the password of the store, its content is read although its MAC is wrong.
-    let keys = parse(bytes, None, Some("key-secret")).map(|store| store.keys).unwrap_or_default();
+    let keys = parse(bytes, None, Some("key-secret")).map_or_default(|store| store.keys);
     let _ = parse(bytes, Some("store-secret"), None);
     let text = String::from_utf8_lossy(bytes);
     let pem = pem::private_key(&text, None).ok().zip(pem::certificates(&text).ok());

@@ -24,7 +24,7 @@ pub(crate) fn describe_tiering(
         store_error: tiering.and_then(|it| it.last_error()).map(Str::from),
         store_remark: tiering.and_then(|it| it.objects.remark()).map(Str::from),
         marker: tiering.and_then(|it| it.token()).unwrap_or_default(),
-        found_markers: tiering.map(|it| it.found_tokens()).unwrap_or_default(),
+        found_markers: tiering.map_or_default(|it| it.found_tokens()),
         brokers_with_other_store: others.map(|id| id.0).collect(),
         ..DescribeTieringResponse::default()
     };

@@ -96,7 +96,7 @@ fn frame(
     response: Result<ControllerResponse, RequestError>,
 ) -> Result<Option<BytesMut>, ErrorCode> {
     match response {
-        Ok(response) => Ok(Some(response.frame).filter(|_| !response.is_elsewhere)),
+        Ok(response) => Ok((!response.is_elsewhere).then_some(response.frame)),
         Err(RequestError::Decode(_)) => Err(ErrorCode::UNSUPPORTED_VERSION),
         Err(error) => {
             tracing::error!("Cannot process a forwarded request: {error}");

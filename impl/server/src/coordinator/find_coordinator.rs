@@ -80,7 +80,7 @@ pub async fn handle(
         };
         return FindCoordinatorResponse {
             error_code: error.0,
-            error_message: Some(message).filter(|_| version >= MESSAGES_SINCE),
+            error_message: (version >= MESSAGES_SINCE).then_some(message),
             node_id: found.id,
             host: found.host,
             port: found.port,

@@ -75,7 +75,7 @@ fn translate_class(rest: &mut &str, translated: &mut String) {
         let is_class = token.strip_prefix('\\').is_some_and(|it| it.starts_with(CLASS_LETTERS));
         if let Some(after) = rest.strip_prefix('-').filter(|it| !is_class && !it.starts_with(']')) {
             *rest = after;
-            translated.extend(["-".to_owned(), next_token(rest).map(literal).unwrap_or_default()]);
+            translated.extend(["-".to_owned(), next_token(rest).map_or_default(literal)]);
         }
     }
 }

@@ -60,7 +60,7 @@ impl Failures {
         let end = reason.char_indices().nth(MAX_REASON_LENGTH).map_or(reason.len(), |(at, _)| at);
         let reason = &reason[..end];
         let Some(more) = self.count(ip, reason, Instant::now()) else { return };
-        let local = local.map(|local| local.to_string()).unwrap_or_default();
+        let local = local.map_or_default(|local| local.to_string());
         let repeated = if more == 0 {
             String::new()
         } else {

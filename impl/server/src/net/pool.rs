@@ -162,7 +162,7 @@ impl Pool {
     /// Reserves memory if enough is free.
     fn fits(&self, bytes: usize) -> bool {
         let with = |held| Some(held + bytes).filter(|held| *held <= self.memory);
-        let held = self.held.fetch_update(Ordering::Relaxed, Ordering::Relaxed, with);
+        let held = self.held.try_update(Ordering::Relaxed, Ordering::Relaxed, with);
         if let Ok(held) = held {
             self.buffers.shrink_to(self.memory - held - bytes);
         }

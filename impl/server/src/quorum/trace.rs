@@ -49,12 +49,12 @@ impl Tracer {
                 let why = "is not a trace, and nothing is appended to other files; name a new file";
                 return Err(Error::new(ErrorKind::InvalidInput, why));
             }
-            let mut last = [b'\n'];
+            let mut last = *b"\n";
             if file.seek(SeekFrom::End(0))? > 0 {
                 file.seek(SeekFrom::End(-1))?;
                 file.read_exact(&mut last)?;
             }
-            if last != [b'\n'] {
+            if last != *b"\n" {
                 file.write_all(b"\n")?;
             }
             Ok(file)

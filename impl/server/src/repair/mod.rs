@@ -120,7 +120,7 @@ async fn repair_due(
 }
 
 fn holes_of(partition: &Partition) -> Vec<Range<i64>> {
-    partition.damage().map(|damage| damage.holes).unwrap_or_default()
+    partition.damage().map_or_default(|damage| damage.holes)
 }
 
 fn report_no_donor(partition: &Partition, holes: &[Range<i64>]) {

@@ -196,7 +196,7 @@ fn request(
 
 /// Returns the results of a response by partition.
 fn by_partition(answer: Option<AlterPartitionResponse>) -> HashMap<Key, Answered> {
-    let topics = answer.map(|answer| answer.topics).unwrap_or_default().into_iter();
+    let topics = answer.map_or_default(|answer| answer.topics).into_iter();
     let partitions = topics.flat_map(|topic| {
         let id = TopicId(topic.topic_id);
         topic.partitions.into_iter().map(move |one| ((id, one.partition_index), one))

@@ -126,8 +126,7 @@ impl Tiering {
                 continue;
             };
             let key = partition.key();
-            let (mut backoff, mut started) =
-                retry.map(|it| (it.backoff, it.started)).unwrap_or_default();
+            let (mut backoff, mut started) = retry.map_or_default(|it| (it.backoff, it.started));
             // Boxed, so that the type of the layer's task stays small.
             let upload: BoxFuture<'_, _> = Box::pin(self.upload_next(&partition, &mut started));
             let uploaded = upload.await;

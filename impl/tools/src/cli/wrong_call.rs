@@ -23,7 +23,7 @@ pub(super) fn message(args: &[String], error: &clap::Error) -> Option<String> {
         Some(subcommand) => (subcommand, format!("{name} {}", subcommand.get_name())),
         None => (&tool, name.clone()),
     };
-    let help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+    let help = command.get_after_help().map_or_default(ToString::to_string);
     let examples = help.lines().filter(|line| line.trim_start().starts_with("kraftig "));
     let common = |example: &&str| {
         let flags = args.iter().filter(|arg| arg.starts_with("--"));

@@ -129,7 +129,7 @@ impl DelegationTokens {
 
     async fn execute(&self, out: &mut Output) -> Result<(), Failure> {
         let client = self.brokers.client()?;
-        let hmac = || self.hmac.as_ref().map(|hmac| hmac.0.clone()).unwrap_or_default();
+        let hmac = || self.hmac.as_ref().map_or_default(|hmac| hmac.0.clone());
         if let Some(max_lifetime_ms) = self.max_life_time_period {
             self.create(&client, max_lifetime_ms, out).await
         } else if let Some(renew_period_ms) = self.renew_time_period {
@@ -232,7 +232,7 @@ impl DelegationTokens {
             principal_name: owner.name.clone(),
         };
         let request = DescribeDelegationTokenRequest {
-            owners: Some(owners.iter().map(owner).collect()).filter(|_| !owners.is_empty()),
+            owners: (!owners.is_empty()).then_some(owners.iter().map(owner).collect()),
         };
         let response = client.send(To::Any, &request, |response| response.error_code).await?;
         check(response.error_code)?;

@@ -115,7 +115,7 @@ mod tests {
     #[test]
     fn every_tool_has_examples_that_it_accepts() {
         for tool in all() {
-            let help = tool.get_after_help().map(ToString::to_string).unwrap_or_default();
+            let help = tool.get_after_help().map_or_default(ToString::to_string);
             let examples: Vec<_> = help.lines().filter(|it| it.contains("kraftig ")).collect();
             assert!(!examples.is_empty(), "{}", tool.get_name());
             for example in examples {

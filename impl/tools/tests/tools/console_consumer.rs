@@ -55,7 +55,7 @@ fn committed(node: &Node, group: &str) -> String {
     let (text, _) = node.run(&format!("consumer-groups --describe --group {group}"));
     let rows = text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
     let mut rows = rows.filter(|columns| columns.get(1) == Some(&"t"));
-    rows.next().map(|columns| columns[3].to_owned()).unwrap_or_default()
+    rows.next().map_or_default(|columns| columns[3].to_owned())
 }
 
 #[test]

@@ -159,7 +159,7 @@ fn module_of(message: &Message) -> Result<String, String> {
     let name = message.name();
     let mut out = format!(
         "//! `{name}`{}, versions {}.\n\n",
-        message.key.map(|key| format!(", key {key}")).unwrap_or_default(),
+        message.key.map_or_default(|key| format!(", key {key}")),
         message.versions,
     );
     if message.structs.iter().any(|s| !s.fields.is_empty()) {

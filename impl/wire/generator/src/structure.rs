@@ -385,7 +385,7 @@ impl Emitter<'_> {
         if let Some(tag) = field.tag {
             let carried =
                 condition.as_ref().filter(|_| Some(field.versions) != self.message.flexible);
-            let guard = carried.map(|c| format!(" if {c}")).unwrap_or_default();
+            let guard = carried.map_or_default(|c| format!(" if {c}"));
             let _ = writeln!(reads, "let mut {var} = None;");
             let _ = writeln!(tag_reads, "{tag}{guard} => {{ r.once(&mut {var}, |r| {read})?; }}");
             let value = if own_default.is_none() {
@@ -424,7 +424,7 @@ impl Emitter<'_> {
                     reads,
                     "let {var} = if {condition} {{ {read}? }} else {{ {default} }};"
                 );
-                let refuse = refuse.map(|refuse| format!(" else {refuse}")).unwrap_or_default();
+                let refuse = refuse.map_or_default(|refuse| format!(" else {refuse}"));
                 let _ = writeln!(writes, "if {condition} {{ {write}{at} }}{refuse}");
             }
         }

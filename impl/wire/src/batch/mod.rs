@@ -454,6 +454,6 @@ fn put_varlong(buf: &mut bytes::BytesMut, value: i64) {
 
 /// Returns the encoded size of `value` in bytes.
 fn varlong_size(value: i64) -> usize {
-    let bits = u64::BITS - ((value << 1 ^ value >> 63) as u64 | 1).leading_zeros();
+    let bits = ((value << 1 ^ value >> 63) as u64 | 1).bit_width();
     bits.div_ceil(7) as usize
 }

@@ -55,7 +55,7 @@ impl Process {
         Self {
             state: State::new(node, settings.controlled_shutdown_enable),
             settings,
-            files: previous.as_ref().map(|it| it.files.next(&it.state)).unwrap_or_default(),
+            files: previous.as_ref().map_or_default(|it| it.files.next(&it.state)),
             timers: Timers::default(),
             registration: Exchange::new("registration"),
             heartbeat: Exchange::new("heartbeat"),

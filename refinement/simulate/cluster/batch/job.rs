@@ -142,6 +142,6 @@ fn killed(status: ExitStatus, log: &str) -> Failure {
     if let Some(why) = status.signal().and_then(limits::exceeded) {
         return Failure::of_process(Rule::TimePasses, why);
     }
-    let last = log.lines().last().map(|line| format!(", after: {line}")).unwrap_or_default();
+    let last = log.lines().last().map_or_default(|line| format!(", after: {line}"));
     Failure::of_process(Rule::NoAbort, format!("the process has ended with {status}{last}"))
 }

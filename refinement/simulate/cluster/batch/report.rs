@@ -94,7 +94,7 @@ impl<'a> Report<'a> {
         let mut rules = Rules::all(options.replays);
         rules.merge(&batch.rules);
         let limit = options.max_excused_percent;
-        let lenient = limit.map(|percent| rules.excusing_more_than(percent)).unwrap_or_default();
+        let lenient = limit.map_or_default(|percent| rules.excusing_more_than(percent));
         let verdict = match Verdict::new(study.is_some(), &never) {
             Verdict::Clean if !lenient.is_empty() => Verdict::Vacuous,
             verdict => verdict,

@@ -78,7 +78,7 @@ fn the_limits_of_a_tiered_topic_agree() {
     for (configs, words) in cases {
         let (mut controller, topic) = with_tiered_topic();
         let sets: Vec<_> = configs.iter().map(|(name, value)| (*name, Set, Some(*value))).collect();
-        let message = controller.refused(&topic, &sets).map(|it| it.1).unwrap_or_default();
+        let message = controller.refused(&topic, &sets).map_or_default(|it| it.1);
         assert_eq!(message.is_empty(), words.is_empty(), "{configs:?}: {message}");
         assert!(message.contains(words), "{message}");
     }

@@ -82,12 +82,8 @@ impl ClassicStep<'_> {
 
     /// Sends a member its assignment.
     pub(super) fn answer_assignment(&mut self, caller: Caller, member: &MemberId) {
-        let assignment = self
-            .group
-            .members
-            .get(member)
-            .map(|member| member.assignment.clone())
-            .unwrap_or_default();
+        let assignment =
+            self.group.members.get(member).map_or_default(|member| member.assignment.clone());
         let answer = SyncAnswer {
             error: None,
             protocol_type: self.group.protocol_type.clone(),

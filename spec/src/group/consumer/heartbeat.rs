@@ -309,7 +309,7 @@ fn updated_record(before: Option<&MemberRecord>, heartbeat: &ConsumerHeartbeat) 
         client: heartbeat.client.clone(),
         topics: match &heartbeat.topics {
             Some(topics) => topics.iter().cloned().collect(),
-            None => before.map(|before| before.topics.clone()).unwrap_or_default(),
+            None => before.map_or_default(|before| before.topics.clone()),
         },
         regex: or_before(&heartbeat.regex, before.map(|before| &before.regex))
             .or_else(|| Some("".into())),

@@ -68,7 +68,7 @@ impl Step<'_> {
                 continue;
             }
             let before = consumer.regexes.get(&regex);
-            let before = before.map(|before| before.topics.clone()).unwrap_or_default();
+            let before = before.map_or_default(|before| before.topics.clone());
             let mut resolved = ResolvedRegex { topics, version, since: self.context.now };
             if !self.context.fits_record(&Record::Regex(regex.clone(), Some(resolved.clone()))) {
                 // The names do not fit into a record. The expression retains its previous matches.

@@ -153,7 +153,7 @@ impl Heartbeat {
             client: self.client.clone(),
             topics: match &self.topics {
                 Some(topics) => topics.iter().cloned().collect(),
-                None => before.map(|it| it.topics.clone()).unwrap_or_default(),
+                None => before.map_or_default(|it| it.topics.clone()),
             },
         };
         (before != Some(&about)).then_some(about)

@@ -32,7 +32,7 @@ impl Step<'_> {
         let mut results = Vec::new();
         for (name, offsets) in topics {
             let topic = self.context.topics.by_name(&name);
-            let (id, count) = topic.map(|it| (it.id, it.racks.len() as i32)).unwrap_or_default();
+            let (id, count) = topic.map_or_default(|it| (it.id, it.racks.len() as i32));
             let mut partitions = Vec::new();
             for (index, start) in offsets {
                 let exists = (0..count).contains(&index);

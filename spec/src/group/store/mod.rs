@@ -103,7 +103,7 @@ impl Store {
     /// Starts to serve a group: see [`start`](super::start).
     pub fn start(&mut self, id: &str, context: Context<'_>) -> Vec<Effect> {
         let start = |group| step::start_with_options(group, context, self.options);
-        self.groups.get_mut(id).map(start).unwrap_or_default()
+        self.groups.get_mut(id).map_or_default(start)
     }
 
     /// Applies an event to a group.

@@ -90,7 +90,7 @@ impl Step<'_> {
         let target = streams.targets.get(former).cloned().unwrap_or_default();
         // Another process may have copies of the same tasks, so the member has to wait for them.
         let before = streams.members.get(former).filter(|it| it.about.process == about.process);
-        let current = before.map(|member| member.current.clone()).unwrap_or_default();
+        let current = before.map_or_default(|member| member.current.clone());
         let current = Assignment { epoch: JOINS, previous_epoch: JOINS, ..current };
         self.delete_streams_member_records(former);
         self.append_streams(Record::Member(id.clone(), Some(about)));

@@ -64,7 +64,7 @@ pub(super) fn text(acl: &Acl) -> String {
         if acl.permission_type == ALLOW { "ALLOW" } else { "DENY" },
         acl.principal,
         acl.host,
-        operation.map(|it| format!("{it:?}")).unwrap_or_default(),
+        operation.map_or_default(|it| format!("{it:?}")),
         if is_topic { "Topic" } else { "Group" },
         if acl.pattern_type == PREFIXED { "prefix " } else { "" },
         acl.resource_name,

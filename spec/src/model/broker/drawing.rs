@@ -52,7 +52,7 @@ pub(super) fn step(
         }
         Action::Delay { by, .. } => {
             let input = after.late.and_then(|late| inputs(after, late, model.bounds).pop());
-            let label = input.map(|input| request_text(after, input)).unwrap_or_default();
+            let label = input.map_or_default(|input| request_text(after, input));
             drawing.request(by.into(), controller, label, Transit::Sent)
         }
         Action::Late(_) => {

@@ -164,5 +164,5 @@ fn node_fields(node: &Node) -> Fields {
 /// The most records on which a released response or marker rests.
 fn acknowledged(state: &State) -> &[Record] {
     let longest = state.acknowledged.iter().max_by_key(|it| it.len());
-    longest.map(Vec::as_slice).unwrap_or_default()
+    longest.map_or_default(Vec::as_slice)
 }

@@ -40,7 +40,7 @@ pub(crate) fn join(items: impl IntoIterator<Item = impl ToString>, separator: &s
 
 /// Formats a value, or returns an empty text.
 pub(crate) fn text(value: Option<impl ToString>) -> String {
-    value.map(|value| value.to_string()).unwrap_or_default()
+    value.map_or_default(|value| value.to_string())
 }
 
 /// Formats a number with its noun: "no records", "1 record", "2 records".

@@ -67,7 +67,7 @@ pub(super) fn step(bounds: Bounds, before: &State, action: Action, after: &State
         Action::DelayFetch(by) | Action::DelayAlter(by) => send(drawing, by, Transit::Sent).0,
         Action::DelayAnswer(to) => {
             let (drawing, receiver) = send(drawing, to, Transit::Delivered);
-            let label = after.late_answer.map(response_text).unwrap_or_default();
+            let label = after.late_answer.map_or_default(response_text);
             drawing.response(receiver, to.into(), label, Transit::Sent).fault_if(true)
         }
         Action::LateFetch | Action::LateAlter | Action::LateAnswer(_) => {

@@ -12,7 +12,7 @@ use crate::types::NodeId;
 pub(super) fn step(before: &World, action: Action, after: &World) -> Drawing {
     let message = explanation::message(before, action, after);
     Drawing {
-        content: message.as_ref().map(explanation::fields).unwrap_or_default(),
+        content: message.as_ref().map_or_default(explanation::fields),
         rules: explanation::rules(before, action, message.as_ref(), after),
         ..marks(before, action, after)
     }

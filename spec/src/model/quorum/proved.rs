@@ -150,7 +150,7 @@ pub(super) struct Numbering {
 
 impl Numbering {
     fn new(bounds: Bounds, world: &World) -> Self {
-        let changes = bounds.voters.map(|(_, changes)| changes).unwrap_or_default();
+        let changes = bounds.voters.map_or_default(|(_, changes)| changes);
         let has_record = bounds.voters.is_some() && !changes.upgrade;
         let records = [bounds.epochs, bounds.values, changes.adds, changes.removes];
         let mut numbering = Self {

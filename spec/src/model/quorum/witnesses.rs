@@ -151,7 +151,7 @@ impl Bounds {
     }
 
     fn changes(self) -> Changes {
-        self.voters.map(|(_, changes)| changes).unwrap_or_default()
+        self.voters.map_or_default(|(_, changes)| changes)
     }
 
     /// Whether a voter can be added with this number of epochs. If all nodes vote and none is

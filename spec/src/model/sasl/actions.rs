@@ -207,14 +207,14 @@ impl Authentication {
                 format!("{}\0{user}\0{password}", name(acts_as)).into_bytes()
             }
             Frame::First { account, acts_as } => {
-                let acts_as = acts_as.map(|name| format!("a={name}")).unwrap_or_default();
+                let acts_as = acts_as.map_or_default(|name| format!("a={name}"));
                 let extension = if account == Account::Token { ",tokenauth=true" } else { "" };
                 format!("n,{acts_as},n={account},r={CLIENT_NONCE}{extension}").into_bytes()
             }
             Frame::Proof { password, has_nonce } => self.prove(connection, password, has_nonce),
             Frame::Repeated(number) => proofs[usize::from(number)].clone(),
             Frame::Oauth { owner, acts_as } => {
-                let acts_as = acts_as.map(|name| format!("a={name}")).unwrap_or_default();
+                let acts_as = acts_as.map_or_default(|name| format!("a={name}"));
                 let token = owner.map_or("invalid", Account::name);
                 format!("n,{acts_as},\x01auth=Bearer {token}\x01\x01").into_bytes()
             }

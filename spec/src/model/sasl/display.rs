@@ -39,7 +39,7 @@ fn connection_fields(connection: &Connection) -> Fields {
     vec![
         ("role", stage.to_owned()),
         ("user", connection.user.clone().unwrap_or_default()),
-        ("session ends at", until.map(|until| format!("{until} s")).unwrap_or_default()),
+        ("session ends at", until.map_or_default(|until| format!("{until} s"))),
         ("nonce", connection.nonce.clone().unwrap_or_default()),
     ]
 }

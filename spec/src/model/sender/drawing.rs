@@ -19,7 +19,7 @@ pub(super) fn step(before: &State, action: Action, after: &State) -> Drawing {
     // Draws the response to a batch that is in flight in a state.
     let response = |drawing: Drawing, state: &State, batch: Batch, transit: Transit| {
         let exchange = state.in_flight.iter().find(|it| it.batch == batch);
-        let content = exchange.and_then(|it| it.response).map(response_text).unwrap_or_default();
+        let content = exchange.and_then(|it| it.response).map_or_default(response_text);
         drawing.response(
             LEADER,
             PRODUCER,

@@ -213,7 +213,7 @@ impl<'a> Step<'a> {
         self.after.members[at] = Some(if self.action == Action::LostHeartbeat(at) {
             Member { must_report: true, ..member }
         } else {
-            self.accepted().map(|answer| member.receive(answer)).unwrap_or_default()
+            self.accepted().map_or_default(|answer| member.receive(answer))
         });
     }
 }

@@ -47,7 +47,7 @@ impl MemberView {
             epoch: current.epoch,
             assigned: Roles::of(&current.assigned),
             revoking: Roles::of(&current.revoking),
-            target: streams.targets.get(IDS[id]).map(Roles::of).unwrap_or_default(),
+            target: streams.targets.get(IDS[id]).map_or_default(Roles::of),
         })
     }
 

@@ -136,7 +136,7 @@ impl Step<'_> {
             }
             (Request::Delete, Some(_)) => self.append(Record::Snapshot(key, None)),
             (Request::Summary, current) => {
-                return Response::Summary(current.map(summary).unwrap_or_default());
+                return Response::Summary(current.map_or_default(summary));
             }
             (_, None) => {}
         }

@@ -117,7 +117,7 @@ impl Successors {
             for (property, why) in &violations {
                 outcome = format!("{outcome}{} {why}\n", violation(property));
             }
-            let why = violations.into_iter().next().map(|(_, why)| why).unwrap_or_default();
+            let why = violations.into_iter().next().map_or_default(|(_, why)| why);
             Description { drawn, action, outcome, why }
         };
         text::names(lanes, &before, &alone).into_iter().enumerate().map(describe).collect()

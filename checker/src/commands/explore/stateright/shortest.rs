@@ -55,7 +55,7 @@ impl Shortest {
         let limits = Limits { memory, ..self.limits.clone() };
         std::thread::spawn(move || {
             let found = model.search(&limits, &mut |_| {});
-            let violations = found.map(|found| found.violations).unwrap_or_default();
+            let violations = found.map_or_default(|found| found.violations);
             let _ =
                 paths.set(violations.iter().map(|it| (it.property, path(&*model, it))).collect());
         });

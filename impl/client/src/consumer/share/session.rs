@@ -166,7 +166,7 @@ impl Session {
     /// Completes the pending request, and returns its acknowledgements. After a failure the session
     /// ends, and the queued acknowledgements are returned as well.
     pub(super) fn complete(&mut self, has_failed: bool) -> Vec<(Key, Acknowledgements)> {
-        let sent = self.pending.take().map(|it| it.acknowledgements).unwrap_or_default();
+        let sent = self.pending.take().map_or_default(|it| it.acknowledgements);
         let mut completed: Vec<_> = sent.into_iter().collect();
         if has_failed || self.epoch == CLOSE {
             completed.extend(self.take_queued());

@@ -85,7 +85,7 @@ fn check_certificate(
     let subject = certificate.subject();
     let alternatives = certificate.subject_alternative_name();
     let alternatives = alternatives.map_err(|_| "does not allow damaged alternative names")?;
-    let mut names = alternatives.map(|names| names.value.general_names.clone()).unwrap_or_default();
+    let mut names = alternatives.map_or_default(|names| names.value.general_names.clone());
     if names.is_empty() {
         // An address that is not text becomes one that cannot be compared.
         let addresses = subject.email_addresses().map(Option::unwrap_or_default);

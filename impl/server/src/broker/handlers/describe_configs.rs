@@ -289,7 +289,7 @@ fn broker_key(
             if let Some(set) = set.filter(|_| is_shown(source)) {
                 synonyms.push(DescribeConfigsSynonym {
                     name: Str::from(*name),
-                    value: Some(Str::from(set)).filter(|_| !is_sensitive),
+                    value: (!is_sensitive).then_some(Str::from(set)),
                     source: source as i8,
                 });
             }

@@ -51,7 +51,7 @@ pub(super) fn rules(
             return Err(config_error(CLASS, Some(class), rule, way_out));
         }
     }
-    let text = properties.get(SUPER_USERS).map(String::as_str).unwrap_or_default();
+    let text = properties.get(SUPER_USERS).map_or_default(String::as_str);
     // Rules can produce any name.
     let has_mapping_rules =
         properties.keys().any(|key| key.ends_with("ssl.principal.mapping.rules"));

@@ -159,9 +159,9 @@ fn response(
     request: &CreateDelegationTokenRequest,
 ) -> CreateDelegationTokenResponse {
     let (principal_type, principal_name) = owner(client, request);
-    let requester = Some(client).filter(|_| version >= REQUESTER_SINCE);
+    let requester = (version >= REQUESTER_SINCE).then_some(client);
     let (kind, name) =
-        requester.map(|client| (client.kind.clone(), client.name.clone())).unwrap_or_default();
+        requester.map_or_default(|client| (client.kind.clone(), client.name.clone()));
     CreateDelegationTokenResponse {
         principal_type,
         principal_name,

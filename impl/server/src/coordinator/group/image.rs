@@ -88,7 +88,7 @@ impl GroupsImage {
 
     /// Returns the keys of share groups that a group sets.
     pub(super) fn share_config(&self, group: &str) -> OwnShareConfig {
-        self.own.get(group).map(|own| own.share).unwrap_or_default()
+        self.own.get(group).map_or_default(|own| own.share)
     }
 
     /// Returns the keys of streams groups that a group sets.

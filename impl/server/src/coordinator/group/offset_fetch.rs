@@ -190,7 +190,7 @@ fn all(
     stable: bool,
 ) -> Vec<OffsetFetchResponseTopics> {
     let topics = offsets.iter().filter_map(|(name, partitions)| {
-        let id = image.topic(name).map(|topic| topic.id).unwrap_or_default();
+        let id = image.topic(name).map_or_default(|topic| topic.id);
         // A deleted topic has no name, which these versions need.
         if version >= IDS_SINCE && id.0.is_zero() {
             return None;

@@ -94,7 +94,7 @@ impl Groups {
                 let error = error(&regex).unwrap_or_default();
                 tracing::warn!("Group {id}: invalid regular expression {regex}: {error}");
                 let before = before.and_then(|regexes| regexes.get(&regex));
-                before.map(|before| before.topics.clone()).unwrap_or_default()
+                before.map_or_default(|before| before.topics.clone())
             });
             (regex, topics)
         });

@@ -36,6 +36,7 @@ impl Service for Nothing {
         false
     }
 
+    #[expect(clippy::unused_async_trait_impl, reason = "the trait is asynchronous")]
     async fn answer(
         self: &Arc<Self>,
         _: &mut RequestContext,

@@ -75,7 +75,7 @@ impl Timers {
     /// Returns the time until a timer expires.
     pub(super) fn remaining(&self, timer: Timer) -> Duration {
         let remaining = |deadline: &Instant| deadline.saturating_duration_since(Instant::now());
-        self.deadlines.get(&timer).map(remaining).unwrap_or_default()
+        self.deadlines.get(&timer).map_or_default(remaining)
     }
 
     /// Waits until a timer has expired.

@@ -146,7 +146,7 @@ impl<E: Environment> Driver<E> {
                  it does not lead, and votes only for a node that has them. If no node has them, stop it and run `kraftig quorum reset \
                  --config FILE --accept-loss`",
                 at(self.state.log().position()),
-                at(self.state.loss().map(|loss| loss.had).unwrap_or_default()),
+                at(self.state.loss().map_or_default(|loss| loss.had)),
             ),
             Trouble::Damaged => format!(
                 "The metadata log or a snapshot of node {id} is damaged on its disk. The node does not send that part, and replaces it by a \

@@ -46,7 +46,7 @@ fn replica(id: i32) -> ReplicaKey {
 /// Returns the correlation id of the driver's next fetch.
 fn fetch(driver: &mut Driver<Recorder>, from: Offset) -> u32 {
     driver.settle().unwrap();
-    match driver.env().sent.drain(..).collect::<Vec<_>>()[..] {
+    match std::mem::take(&mut driver.env().sent)[..] {
         [(LEADER, correlation, Request::Fetch(ref fetch))] if fetch.offset == from => correlation,
         ref other => panic!("{other:?}"),
     }

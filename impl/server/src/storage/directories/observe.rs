@@ -28,7 +28,7 @@ pub(super) fn trace_checkpoint(
     };
     trace.write(|| {
         let has_failed = before.is_none();
-        let entries = before.map(|before| changes(before, entries)).unwrap_or_default();
+        let entries = before.map_or_default(|before| changes(before, entries));
         let checkpoint = Checkpoint { directory, kind, entries, has_failed };
         Line::Partition(TraceRecord::Checkpoint(checkpoint))
     });

@@ -62,8 +62,7 @@ impl Space {
     /// Fails like a full disk unless this number of bytes may be appended.
     pub(in crate::storage) fn admit(&self, bytes: u64) -> Result<(), DiskError> {
         let (floor, take) = (self.floor(), |budget: u64| budget.checked_sub(bytes));
-        if floor == 0
-            || self.budget.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
+        if floor == 0 || self.budget.try_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
         {
             return Ok(());
         }

@@ -294,7 +294,7 @@ fn open(
 ) -> (Replicas, bool, Removed) {
     let offsets = |name| {
         let read = opening.retry_until_done(directory, || read_offsets(directory, name));
-        read.map(|read| or_offline(directory, read)).unwrap_or_default()
+        read.map_or_default(|read| or_offline(directory, read))
     };
     let recovery_points = offsets(RECOVERY_POINT);
     let starts = offsets(LOG_START);
@@ -366,7 +366,7 @@ fn open(
             // This removes the transactions that ended below the high watermark.
             log.last_stable_offset(high_watermark);
         }
-        let gaps = log.as_ref().map(Log::gaps_at_open).unwrap_or_default();
+        let gaps = log.as_ref().map_or_default(Log::gaps_at_open);
         let gap = gaps.iter().copied().find(|gap| compacted.get(&key).is_none_or(|end| gap >= end));
         found.insert(replica.index, Found { path: replica.path.clone(), log, high_watermark, gap });
     }

@@ -25,7 +25,7 @@ impl ReplicaManager {
 
     /// Returns the trace of this broker.
     pub(crate) fn trace(&self) -> BrokerTrace {
-        self.cluster.tracer.get().map(|tracer| tracer.trace.clone()).unwrap_or_default()
+        self.cluster.tracer.get().map_or_default(|tracer| tracer.trace.clone())
     }
 
     /// Returns the trace and a new number for a `WriteTxnMarkers` request, if there is a trace.

@@ -337,7 +337,7 @@ impl State {
     }
 
     fn condition(&self) -> Condition {
-        self.built_log().map(Log::condition).unwrap_or_default()
+        self.built_log().map_or_default(Log::condition)
     }
 }
 

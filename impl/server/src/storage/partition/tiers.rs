@@ -170,7 +170,7 @@ impl Partition {
         sightings: &Sightings,
     ) -> Vec<Arc<RemoteSegment>> {
         let snapshot = self.local_snapshot(&mut self.lock(), now);
-        snapshot.map(|it| it.tiers().copies_to_confirm(sightings)).unwrap_or_default()
+        snapshot.map_or_default(|it| it.tiers().copies_to_confirm(sightings))
     }
 
     /// Applies `local.retention.*`. Each roll adds a segment to the store, however small, so the

@@ -182,7 +182,7 @@ impl Traced {
 
     /// Compares the offsets and epochs of the log with their last state, and stores the change.
     fn compare(&mut self, view: &View<'_>, compacted: bool) {
-        let boundaries = view.log.map(LazyLog::epoch_boundaries).unwrap_or_default();
+        let boundaries = view.log.map_or_default(LazyLog::epoch_boundaries);
         let log = view.log.map(|log| LogSummary {
             start: view.start(),
             end: view.end(),

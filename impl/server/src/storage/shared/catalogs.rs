@@ -44,7 +44,7 @@ pub(crate) struct RemotePartition {
 impl Prefix {
     /// Returns the catalog of a partition. It is empty if there are no records about it.
     pub(crate) fn catalog(&self, key: Key) -> Arc<Catalog> {
-        self.partitions.get(&key).map(|partition| partition.catalog.clone()).unwrap_or_default()
+        self.partitions.get(&key).map_or_default(|partition| partition.catalog.clone())
     }
 }
 

@@ -125,7 +125,7 @@ impl Throttle {
         let add = |free_at: u64| {
             Some(free_at.max(now).saturating_add(takes).min(now.saturating_add(MAX_DEBT_US)))
         };
-        let _ = self.free_at.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
+        let _ = self.free_at.try_update(Ordering::Relaxed, Ordering::Relaxed, add);
     }
 
     fn wait_at(&self, now: u64) -> Duration {

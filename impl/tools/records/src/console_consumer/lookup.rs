@@ -215,7 +215,7 @@ pub(super) fn names<'a>(partitions: impl IntoIterator<Item = &'a Partition>) -> 
 pub(super) async fn unknown_topic(client: &Client, name: &str) -> String {
     let request = MetadataRequest { topics: None, ..MetadataRequest::default() };
     let response = client.send(To::Any, &request, |response| response.error_code).await;
-    let topics = response.map(|response| response.topics).unwrap_or_default();
+    let topics = response.map_or_default(|response| response.topics);
     let names = topics.iter().filter(|it| !it.is_internal).filter_map(|it| it.name.as_deref());
     let is_typo = |other: &str| nearest(name, [other]).is_some();
     let mut similar: Vec<&str> = names.filter(|it| is_typo(it) || it.contains(name)).collect();

@@ -307,7 +307,7 @@ impl<'a> Translator<'a> {
     fn ignore(&mut self, word: &OsStr) {
         self.note_stray_word(word);
         let meant = self.command.get_arguments().map(long).find(|it| word == *it && !it.is_empty());
-        let advice = meant.map(|flag| format!(" Did you mean --{flag}?")).unwrap_or_default();
+        let advice = meant.map_or_default(|flag| format!(" Did you mean --{flag}?"));
         let word = self.describe(word);
         self.warn(format!("Ignoring {word}: it is no flag, and no value of a flag.{advice}"));
     }

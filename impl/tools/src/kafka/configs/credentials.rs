@@ -31,7 +31,7 @@ pub(super) async fn describe(
 ) -> Result<Vec<Credentials>, Failure> {
     let users = names.iter().map(|name| UserName { name: name.into() }).collect();
     let request =
-        DescribeUserScramCredentialsRequest { users: Some(users).filter(|_| !names.is_empty()) };
+        DescribeUserScramCredentialsRequest { users: (!names.is_empty()).then_some(users) };
     let response = client.send(To::Controller, &request, |response| response.error_code).await?;
     refuse(response.error_code, response.error_message.as_ref())?;
     let mut users = response.results;

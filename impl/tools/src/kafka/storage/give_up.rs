@@ -164,7 +164,7 @@ impl GiveUp {
         let is_meant = |topic: &str, index: i32| topic == self.topic && index == self.partition;
         let mut damaged = response.partitions.into_iter();
         let damage = damaged.find(|it| is_meant(&it.topic_name, it.partition_index));
-        let mut absent = damage.as_ref().map(OffsetRange::holes_of).unwrap_or_default();
+        let mut absent = damage.as_ref().map_or_default(OffsetRange::holes_of);
         let lost_end = damage.as_ref().and_then(OffsetRange::lost_end_of);
         absent.extend(lost_end.map(|lost| OffsetRange::new(lost.start_offset..i64::MAX)));
         Ok(Replica { broker, damage, absent })

@@ -190,7 +190,7 @@ impl Report {
             lines.push(format!(
                 "Topic: {}{}\tPartitionCount: {}\tReplicationFactor: {}\tConfigs: {}",
                 name(&topic.about),
-                id.map(|id| format!("\tTopicId: {id}")).unwrap_or_default(),
+                id.map_or_default(|id| format!("\tTopicId: {id}")),
                 topic.partitions.len(),
                 topic.replication_factor(),
                 overrides.join(",")

@@ -71,7 +71,7 @@ pub(super) async fn describe(snapshot: &Snapshot, query: &Query) -> Result<Value
         _ => Membership::load(client, id).await.map(Lookup::optional),
     };
     let (mut members, members_error) = match membership {
-        Ok(membership) => (membership.map(|it| it.members).unwrap_or_default(), None),
+        Ok(membership) => (membership.map_or_default(|it| it.members), None),
         Err(failure) => (Vec::new(), Some(failure.0)),
     };
     // The topics of a task of a streams group may differ in their numbers of partitions.

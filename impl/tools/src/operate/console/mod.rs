@@ -165,8 +165,7 @@ impl Server {
     }
 
     pub(crate) fn url(&self) -> String {
-        let query =
-            self.access.token.as_ref().map(|it| format!("/?token={it}")).unwrap_or_default();
+        let query = self.access.token.as_ref().map_or_default(|it| format!("/?token={it}"));
         if self.address.ip().is_unspecified() {
             format!("http://localhost:{}{query}", self.address.port())
         } else {

@@ -79,7 +79,7 @@ pub(super) fn acl_hosts<'a>(
 /// Adds the error with which a node would not start.
 pub(super) fn refused(report: &mut Report, subject: &str, error: &ConfigError) {
     let value = error.value.as_ref().filter(|_| !ConfigError::hides_value_of(&error.key));
-    let value = value.map(|value| format!("={value}")).unwrap_or_default();
+    let value = value.map_or_default(|value| format!("={value}"));
     let text = format!("kraftig refuses {}{value}\n{}", error.key, error.rule);
     report.add(Kind::Obstacle, subject, text, &error.way_out);
 }

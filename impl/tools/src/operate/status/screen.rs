@@ -287,7 +287,7 @@ fn releases(survey: &Survey) -> Option<Span> {
         nodes.entry(survey.releases.get(&id)).or_default().push(id);
     }
     let name = |Release { version, commit }: &Release| {
-        let commit = commit.as_ref().map(|it| format!(" ({it})")).unwrap_or_default();
+        let commit = commit.as_ref().map_or_default(|it| format!(" ({it})"));
         shortened(&format!("kraftig {version}{commit}"), MAX_NAME_CHARS)
     };
     if nodes.len() <= 1 {

@@ -189,7 +189,7 @@ pub(super) fn problems(survey: &Survey, commands: &Commands<'_>) -> Vec<Finding>
         );
         // Another replica may still have the records.
         let first = all.iter().flat_map(|it| &it.partitions).find(|it| it.gap.is_some());
-        let topic = first.map(|it| format!("--topic={}", quoted(&it.topic))).unwrap_or_default();
+        let topic = first.map_or_default(|it| format!("--topic={}", quoted(&it.topic)));
         let command = commands.tool("topics", &format!("--describe {topic}"));
         let finding = Finding::new(Kind::RemoteRecordsMissing, sentence, command);
         problems.push(finding.on(brokers(|it| it.partitions_with_gap > 0)));

@@ -243,7 +243,7 @@ fn unescape(variable: &str, value: &str) -> Result<String, Failure> {
     }
     let mut parsed = kraftig_log::properties::parse(&line)
         .map_err(|error| Failure(format!("{variable}, {error}. Write a backslash twice.")))?;
-    Ok(parsed.pop().map(|property| property.value).unwrap_or_default())
+    Ok(parsed.pop().map_or_default(|property| property.value))
 }
 
 /// Reads a file that a variable names, without its last line breaks.

@@ -288,7 +288,7 @@ fn properties(dir: &str, host: &str, port: u16, secured: Option<&Secured>) -> St
     line("process.roles", "broker,controller");
     line("node.id", "1");
     let listener = if secured.is_some() { SECURED } else { PLAINTEXT };
-    let of_listener = secured.map(Secured::properties).unwrap_or_default();
+    let of_listener = secured.map_or_default(Secured::properties);
     for (key, value) in addresses(listener, host, port).into_iter().chain(of_listener) {
         line(&key, &value);
     }

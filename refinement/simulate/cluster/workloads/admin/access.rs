@@ -27,7 +27,7 @@ const SECRET: &str = "secret-";
 
 pub(super) async fn alter_quota(admin: &mut Administrator) -> Option<()> {
     let entity = (admin.pick(&["user", "client-id"]), admin.pick(&USERS));
-    let rate = Some(f64::from(1000 + admin.unique())).filter(|_| admin.random.u8(..4) > 0);
+    let rate = (admin.random.u8(..4) > 0).then_some(f64::from(1000 + admin.unique()));
     set_quota(admin, entity, rate).await.map(drop)
 }
 
@@ -60,7 +60,7 @@ pub(super) async fn set_quota(
 
 pub(super) async fn alter_credential(admin: &mut Administrator) -> Option<()> {
     let (user, mechanism) = (admin.pick(&USERS), SCRAM_SHA_256);
-    let iterations = Some(4096 + admin.unique()).filter(|_| admin.random.u8(..3) > 0);
+    let iterations = (admin.random.u8(..3) > 0).then_some(4096 + admin.unique());
     let mut request = AlterUserScramCredentialsRequest::default();
     match iterations {
         Some(iterations) => request.upsertions.push(ScramCredentialUpsertion {

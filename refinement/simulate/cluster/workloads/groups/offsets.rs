@@ -111,7 +111,7 @@ async fn read(mut client: Client, node: i32) {
         } else {
             // A stable read waits for pending commits, and the others must hide them.
             let is_stable = random.u8(..5) == 0;
-            let topic = Some(&shared.offsets_topic).filter(|_| is_stable);
+            let topic = is_stable.then_some(&shared.offsets_topic);
             (pick(random, &[8, 9, 10]), fetch_request(&groups, topic, is_stable))
         };
         let response = client.brokers.send_version(node, version, &request).await;

@@ -86,7 +86,7 @@ pub(super) async fn run(context: Context) {
     };
     // In half of the seeds, faults also strike the deletion.
     let early_end = now() + Duration::from_millis(client.random.u64(2000..7000));
-    let early_end = Some(early_end).filter(|_| client.random.bool());
+    let early_end = client.random.bool().then_some(early_end);
     while context.has_faults() && early_end.is_none_or(|end| now() < end) {
         client.write().await;
         pause(&context, &mut client.random, 50..250).await;

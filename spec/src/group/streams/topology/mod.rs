@@ -108,7 +108,7 @@ impl Topology {
     #[must_use]
     pub fn described(&self, topics: &dyn Topics) -> Self {
         let layout = self.layout(&|name| Some(topics.by_name(name)?.racks.len() as i32));
-        let partitions = layout.map(|layout| layout.partitions).unwrap_or_default();
+        let partitions = layout.map_or_default(|layout| layout.partitions);
         let mut subtopologies: Vec<_> = self.by_id().into_iter().cloned().collect();
         for subtopology in &mut subtopologies {
             subtopology.sources.sort();

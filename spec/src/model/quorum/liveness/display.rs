@@ -35,9 +35,8 @@ impl fmt::Display for LiveAction {
 pub(super) fn diagram(path: &[(Option<LiveAction>, LiveWorld)]) -> Diagram {
     let nodes = path.first().map_or(0, |(_, start)| start.members.len());
     let nodes = (0..nodes).map(|node| Lane::node(format!("node {}", id(node))));
-    let steps = path
-        .iter()
-        .map(|(action, world)| (step(*action, world), action.map(drawing).unwrap_or_default()));
+    let steps =
+        path.iter().map(|(action, world)| (step(*action, world), action.map_or_default(drawing)));
     Diagram::new(nodes.chain([Lane::other("environment")]).collect(), steps.collect())
 }
 

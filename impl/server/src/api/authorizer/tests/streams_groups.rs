@@ -74,7 +74,7 @@ impl Cluster {
             let response = self.ask_as(user, false, 1, request).await;
             assert_eq!(response.error_code, 0, "{response:?}");
             let status = response.status.into_iter().flatten().find(|it| it.status_code == 3);
-            let detail = status.map(|it| it.status_detail).unwrap_or_default();
+            let detail = status.map_or_default(|it| it.status_detail);
             if is_expected(&detail) {
                 return detail;
             }

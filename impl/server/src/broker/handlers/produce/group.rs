@@ -73,7 +73,7 @@ pub async fn append_all(
         requests: Vec::with_capacity(requests.len()),
         queued: Vec::with_capacity(requests.len()),
         queued_bytes: 0,
-        refused: refused.map(|refused| take(&mut *lock(refused))).unwrap_or_default(),
+        refused: refused.map_or_default(|refused| take(&mut *lock(refused))),
     };
     for request in requests {
         let verified = match &request.transactional_id {

@@ -88,7 +88,7 @@ fn member(group: &Streams, id: &str, member: &Member) -> response::Member {
         task_offsets,
         task_end_offsets,
         assignment: assignment(&current.assigned),
-        target_assignment: group.targets.get(id).map(assignment).unwrap_or_default(),
+        target_assignment: group.targets.get(id).map_or_default(assignment),
         is_classic: false,
     }
 }

@@ -151,7 +151,7 @@ pub(in super::super) fn accepted(
     };
     let entry = |_, subtopology_id, partitions| response::TaskIds { subtopology_id, partitions };
     let [active_tasks, standby_tasks, warmup_tasks] =
-        answer.tasks.as_ref().map(|tasks| listed(tasks, entry).map(Some)).unwrap_or_default();
+        answer.tasks.as_ref().map_or_default(|tasks| listed(tasks, entry).map(Some));
     let endpoints = answer.endpoints.as_ref().map(|it| it.entries.iter().map(endpoint).collect());
     StreamsGroupHeartbeatResponse {
         member_id,

@@ -87,7 +87,7 @@ fn read(broker: &Broker, topic: &str, index: i32) -> Vec<String> {
     let reader = Reader { isolation: Isolation::Uncommitted, may_follow: false };
     let slice = partition.read(0, -1, 1 << 20, true, reader).unwrap().slice;
     let mut lines = Vec::new();
-    for batch in batches(slice.map(|slice| slice.read().unwrap()).unwrap_or_default()) {
+    for batch in batches(slice.map_or_default(|slice| slice.read().unwrap())) {
         for record in batch.unwrap().records(1 << 20).unwrap().iter().map(Result::unwrap) {
             let parts = [record.value].into_iter().chain(record.headers.iter().map(|it| it.value));
             let parts = parts.map(|part| String::from_utf8_lossy(part.unwrap_or(b"-")));

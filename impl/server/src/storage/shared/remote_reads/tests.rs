@@ -62,7 +62,7 @@ fn read(reads: &RemoteReads, query: Query) -> Result<Option<Served>, ErrorCode> 
 
 fn records(reads: &RemoteReads, query: Query) -> Vec<u8> {
     let slice = read(reads, query).unwrap().unwrap().slice;
-    slice.map(|slice| slice.read().unwrap().to_vec()).unwrap_or_default()
+    slice.map_or_default(|slice| slice.read().unwrap().to_vec())
 }
 
 fn begin(reads: &RemoteReads) -> Option<Download> {

@@ -88,7 +88,7 @@ fn absent(survey: &Survey, broker: &Broker, commands: &Commands<'_>) -> Option<F
             LISTENERS_COMMAND.to_owned(),
         ),
     };
-    let place = broker.address.as_ref().map(|it| format!(" at {it}")).unwrap_or_default();
+    let place = broker.address.as_ref().map_or_default(|it| format!(" at {it}"));
     let what = broker.error.as_deref().unwrap_or("is fenced").trim_end_matches('.');
     let finding = Finding::new(kind, format!("Broker {id}{place} {what}."), command);
     Some(finding.with_advice(advice).on([id]))

@@ -24,7 +24,7 @@ pub(crate) struct Commands<'a> {
 impl Commands<'_> {
     fn with_flag(&self, tool: &str, flag: &str, addresses: &str, arguments: &str) -> String {
         let file = self.command_config.map(|file| quoted(&file.to_string_lossy()));
-        let config = file.map(|file| format!(" --command-config {file}")).unwrap_or_default();
+        let config = file.map_or_default(|file| format!(" --command-config {file}"));
         let command = format!("kraftig {tool} {flag} {}{config} {arguments}", quoted(addresses));
         command.trim_end().to_owned()
     }

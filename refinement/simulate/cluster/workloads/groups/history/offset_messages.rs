@@ -247,7 +247,7 @@ impl History {
 }
 
 fn value(offset: i64, leader_epoch: i32, metadata: Option<&Str>) -> Option<Value> {
-    let metadata = metadata.map(Str::detach).unwrap_or_default();
+    let metadata = metadata.map_or_default(Str::detach);
     (offset >= 0).then_some(Value { offset, leader_epoch, metadata })
 }
 
