@@ -5,7 +5,6 @@ import java.io.PrintStream;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.nio.charset.StandardCharsets;
-import java.security.Permission;
 import java.util.Arrays;
 import java.util.Collection;
 import java.util.HashMap;
@@ -17,6 +16,10 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.locks.LockSupport;
+import java.util.logging.Handler;
+import java.util.logging.Level;
+import java.util.logging.LogRecord;
+import java.util.logging.Logger;
 import java.util.stream.Collectors;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.AlterConfigOp;
@@ -35,19 +38,21 @@ import org.apache.kafka.common.config.ConfigResource;
  *   alter-configs HOST:PORT TYPE NAME [validate] OP:KEY=VALUE ...
  *   list-configs HOST:PORT [TYPE ...]
  */
-@SuppressWarnings("removal")
 public class Tools {
     /** The exit status of the current command. */
     private static volatile CompletableFuture<Integer> exited;
 
+    /** `Runtime.exit` logs each call here before it acts. A logger without a reference would lose its handler. */
+    private static final Logger EXITS = Logger.getLogger("java.lang.Runtime");
+
     /** Ends a command instead of the JVM. Its thread waits forever: some tools would catch an exception and continue. */
-    private static class ExitCatcher extends SecurityManager {
+    private static class ExitCatcher extends Handler {
         private final Thread main = Thread.currentThread();
 
         @Override
-        public void checkExit(int status) {
+        public void publish(LogRecord exit) {
             if (Thread.currentThread() != main) {
-                exited.complete(status);
+                exited.complete(Integer.parseInt(exit.getMessage().replace("Runtime.exit() called with status: ", "")));
                 while (true) {
                     LockSupport.park();
                 }
@@ -55,14 +60,10 @@ public class Tools {
         }
 
         @Override
-        public void checkPermission(Permission permission) {
-            // Everything else is allowed.
-        }
+        public void flush() {}
 
         @Override
-        public void checkPermission(Permission permission, Object context) {
-            // The same.
-        }
+        public void close() {}
     }
 
     public static void main(String[] args) throws Exception {
@@ -79,7 +80,8 @@ public class Tools {
         ByteArrayOutputStream err = new ByteArrayOutputStream();
         System.setOut(new PrintStream(out, true, StandardCharsets.UTF_8));
         System.setErr(new PrintStream(err, true, StandardCharsets.UTF_8));
-        System.setSecurityManager(new ExitCatcher());
+        EXITS.setLevel(Level.FINE);
+        EXITS.addHandler(new ExitCatcher());
         Scanner lines = new Scanner(System.in, StandardCharsets.UTF_8);
         while (lines.hasNextLine()) {
             String[] words = json.readValue(lines.nextLine(), String[].class);

@@ -1,7 +1,7 @@
 """Compares keys, certificates, stores and patterns with Kafka's own classes.
 
 Creates the files with openssl and keytool. In each case, a handshake of Kafka with Kafka gives the expected result. Then kraftig is both sides, the
-server of Kafka, and its client. If kraftig refuses what Kafka accepts, it must name the cause. Needs openssl 3 and JDK 17.
+server of Kafka, and its client. If kraftig refuses what Kafka accepts, it must name the cause. Needs openssl 3 and JDK 25.
 
 KRAFTIG_PEER names the compiled example `peer` of kraftig-security; by default cargo runs it. A run of the whole module with UPDATE_FIXTURES=1 replaces
 the recorded cases that `cargo test` runs.
