@@ -202,7 +202,8 @@ def new_cluster(kind: str, args: argparse.Namespace) -> Cluster:
     nodes = LETTERS[kind] * 3
     roles = {"controllers": nodes, "brokers": nodes} if args.separate else {"combined": nodes}
     links = namespaces.Links if "unplugged" in args.faults and not args.busy_minutes else None
-    return Cluster(temp_dir(), links=links, **roles | THREE_REPLICAS | (read_example("node") if args.fast_failover else {}))
+    settings: dict = roles | THREE_REPLICAS | (read_example("node") if args.fast_failover else {})
+    return Cluster(temp_dir(), links=links, **settings)
 
 
 def measure(kind: str, args: argparse.Namespace) -> Iterator[Result]:

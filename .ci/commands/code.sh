@@ -38,7 +38,7 @@ scripts() { # lints scripts, which are found by name or first line; the rules ar
     shellcheck "${shell[@]}"
     ruff check --no-cache --quiet "${python[@]}"
     mypy --cache-dir /dev/null "${python[@]}"
-    npm exec --yes --package typescript@5.9.3 -- tsc --noEmit --checkJs --strict --noUnusedLocals --noUnusedParameters \
+    npm exec --yes --package typescript@7.1.2 -- tsc --noEmit --checkJs --strict --noUnusedLocals --noUnusedParameters \
         --target es2023 --module es2022 impl/tools/src/operate/console/page/*.js
 }
 

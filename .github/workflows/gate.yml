@@ -13,4 +13,6 @@ jobs:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2
+        with: { environment-file: .github/environment.yml }
       - run: bash .ci/run
+        shell: micromamba-shell {0}

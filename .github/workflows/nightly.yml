@@ -21,6 +21,8 @@ jobs:
         with: { fetch-depth: 0 } # two parts build earlier releases
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2
+        with: { environment-file: .github/environment.yml }
       - uses: actions/setup-go@v5 # for the clients in Go
-        with: { go-version: stable, cache: false }
+        with: { go-version: "1.27", cache: false }
       - run: bash .ci/run --all ${{ matrix.part }}
+        shell: micromamba-shell {0}

@@ -38,7 +38,7 @@ Configuration:
 
 def controllers(base: Path, kinds: str, voters: Iterable[int], dynamic: bool, **properties: Any) -> Cluster:
     """Returns a cluster that logs into `base`/logs. Its leader appends a record every 50 ms."""
-    quick = {"metadata_max_idle_interval_ms": 50, "controller_quorum_fetch_timeout_ms": 1000, "controller_quorum_election_timeout_ms": 500}
+    quick: dict = {"metadata_max_idle_interval_ms": 50, "controller_quorum_fetch_timeout_ms": 1000, "controller_quorum_election_timeout_ms": 500}
     cluster = Cluster(base, controllers=kinds, voters=list(voters), dynamic=dynamic, **(quick | properties))
     for i, node in cluster.nodes.items():
         file = node.base / "log4j2.yaml"

@@ -23,7 +23,7 @@ SAME = "verdict complete unique generated depth levels properties witnesses coun
 
 def check(bounds, *flags, is_due=lambda: False):
     """Returns the report of a check, or None if it was killed because `is_due` returned true."""
-    arguments = [KRAFTIG_CHECK, "check", "quorum", *bounds.split(), "--json", *map(str, flags)]
+    arguments: list = [KRAFTIG_CHECK, "check", "quorum", *bounds.split(), "--json", *map(str, flags)]
     with tempfile.TemporaryFile("w+") as out, subprocess.Popen(arguments, stdout=out, stderr=out) as search:
         while search.poll() is None:
             if is_due():

@@ -57,7 +57,7 @@ def browser():
 
 def explore(browser, model, *flags):
     """Starts an explorer on a free port, and opens it. Returns its URL."""
-    command = [KRAFTIG_CHECK, "explore", model, *MODELS[model].split(), *flags, "--address", "127.0.0.1:0", "--memory", "2GiB", "--threads", "1"]
+    command: list = [KRAFTIG_CHECK, "explore", model, *MODELS[model].split(), *flags, "--address", "127.0.0.1:0", "--memory", "2GiB", "--threads", "1"]
     process = subprocess.Popen(command, stderr=subprocess.PIPE, text=True)
     kill_at_end(process)
     url = re.search(r"http://127\.0\.0\.1:\d+", process.stderr.readline())[0]

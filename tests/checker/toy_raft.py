@@ -57,7 +57,7 @@ class Node:
         self.step("campaign", epoch=self.term)
         self.network += [partial(peer.on_request_vote, self, self.term, self.position()) for peer in self.peers]
 
-    def on_request_vote(self, candidate: "Node", term: int, position: tuple[int, int]) -> None:
+    def on_request_vote(self, candidate: Node, term: int, position: tuple[int, int]) -> None:
         if self.is_current(term) and self.voted_for in (None, candidate.number) and position >= self.position():
             self.voted_for = candidate.number
             self.step("vote", epoch=term, candidate=candidate.number)
@@ -85,7 +85,7 @@ class Node:
             start = self.next_end[peer.number]
             self.network.append(partial(peer.on_append_entries, self, self.term, start, self.term_at(start), self.log[start : start + 1], self.committed))
 
-    def on_append_entries(self, leader: "Node", term: int, start: int, start_term: int, entries: list[int], committed: int) -> None:
+    def on_append_entries(self, leader: Node, term: int, start: int, start_term: int, entries: list[int], committed: int) -> None:
         if not self.is_current(term) or start > len(self.log) or self.term_at(start) != start_term:
             self.network.append(partial(leader.on_reply, self.number, self.term, False, min(max(start - 1, 0), len(self.log))))
             return

@@ -34,7 +34,7 @@ class Faults:
         self.directory = node.base / "faults"
         self.directory.mkdir()
         library = self.directory / "library.so"
-        run("cc", "-shared", "-fPIC", "-o", library, PROGRAMS / "faulty_system.c", "-ldl")
+        run("cc", "-std=gnu23", "-shared", "-fPIC", "-o", library, PROGRAMS / "faulty_system.c", "-ldl")
         node.env.update(LD_PRELOAD=str(library), FAULTS=str(self.directory))
 
     def begin(self, *faults):

@@ -18,7 +18,7 @@ FAST_RESTARTS = {"broker.heartbeat.interval.ms": 200, "broker.session.timeout.ms
 def ignore_case(tmp_path_factory):
     """A function that makes the log directories of a node ignore case from its next start on."""
     library = tmp_path_factory.mktemp("library") / "ignore_case.so"
-    run("cc", "-shared", "-fPIC", "-o", library, PROGRAMS / "ignore_case.c", "-ldl")
+    run("cc", "-std=gnu23", "-shared", "-fPIC", "-o", library, PROGRAMS / "ignore_case.c", "-ldl")
     return lambda node: node.env.update(LD_PRELOAD=str(library), IGNORE_CASE_IN=str(node.base))
 
 

@@ -197,7 +197,7 @@ class Cluster:
         node.prefix = tuple(self.links.command(i))
         return node
 
-    def __enter__(self) -> "Cluster":
+    def __enter__(self) -> Cluster:
         self.start()
         return self
 

@@ -50,7 +50,7 @@ class ImageTree:
             copy.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(library, copy)
 
-    def container(self, root: Path, **options) -> "Container":
+    def container(self, root: Path, **options) -> Container:
         """Creates a container with a copy of the files in the new directory `root`. The options are those of `Container`."""
         root.mkdir(parents=True)
         run("cp", "-a", *(path for path in self.root.iterdir() if path.name != "kraftig"), root)
@@ -96,7 +96,7 @@ class Container:
         """Runs a command to completion, with the options of `programs.run`. It does not see the process of `start`."""
         return run(*self.command(*command), **options)
 
-    def start(self, *command: object) -> "Container":
+    def start(self, *command: object) -> Container:
         """Starts the first process of the container, without waiting until it is ready."""
         with self.log.open("w") as log:
             self.process = subprocess.Popen(self.command(*command), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
@@ -107,7 +107,7 @@ class Container:
         """Returns both output streams of the last start."""
         return self.log.read_text(errors="replace")
 
-    def wait_for(self, text: str) -> "Container":
+    def wait_for(self, text: str) -> Container:
         def is_logged() -> bool:
             has_ended = self.process.poll() is not None
             is_found = text in self.output()

@@ -16,7 +16,7 @@ from tests.harness.waiting import LIMIT_S, until
 
 BROKER_RESOURCE, THROTTLING_QUOTA_EXCEEDED = 4, 89
 BOTH_TASKS = {("0", 0), ("0", 1)}
-KEYS = (
+KEYS: dict = (
     NO_DELAYS
     | session_timeout(LIMIT_S * 1000)
     | {

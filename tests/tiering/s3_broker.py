@@ -46,7 +46,7 @@ class Broker:
         # The node sees neither the variables nor the profiles of this machine, which may name a real account.
         self.node.prefix = ("env", "-i", f"HOME={self.home}", *(f"{name}={value}" for name, value in variables.items()))
 
-    def start(self, keys: dict[str, Any] | None = None, **variables: object) -> "Broker":
+    def start(self, keys: dict[str, Any] | None = None, **variables: object) -> Broker:
         """Starts or restarts the node with further keys, and with only these variables."""
         self._configure(keys, variables)
         self._earlier_objects = dict(self.s3.objects)

@@ -23,7 +23,7 @@ GIVEN_UP = f"Cannot restore the producer snapshot of {NAME}-0"
 def two_brokers(base: Path) -> Cluster:
     """Broker 2 rolls after 20 records, and broker 3 after 31."""
     (base / "store").mkdir()
-    keys = broker_keys(2) | {"rlmm.config.remote.log.metadata.topic.min.isr": 1, "transaction.state.log.num.partitions": 1}
+    keys: dict = broker_keys(2) | {"rlmm.config.remote.log.metadata.topic.min.isr": 1, "transaction.state.log.num.partitions": 1}
     cluster = Cluster(base, controllers="k", brokers="kk", kraftig_remote_storage_url=f"file://{base}/store", **keys)
     cluster[2].configure(log_segment_bytes=MIB)
     cluster[3].configure(log_segment_bytes=3 * MIB // 2)

@@ -1,7 +1,5 @@
 """The flags, commands and fields of `kraftig dev`, as a class."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass

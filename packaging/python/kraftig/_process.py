@@ -1,7 +1,5 @@
 """Runs `kraftig dev`, and exchanges commands and responses with it."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Fixtures, which pytest finds through the wheel's entry point."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

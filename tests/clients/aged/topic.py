@@ -31,11 +31,11 @@ class Record(NamedTuple):
     digest: str | None  # of the value
 
     @classmethod
-    def of(cls, offset: int, key: bytes | None, value: bytes | None) -> "Record":
+    def of(cls, offset: int, key: bytes | None, value: bytes | None) -> Record:
         return cls(offset, key, None if value is None else hashlib.md5(value, usedforsecurity=False).hexdigest())
 
 
-Records = Generator[Record, None, None]
+Records = Generator[Record]
 
 
 def records_of(batch: Batch) -> list[Record]:

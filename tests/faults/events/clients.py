@@ -27,7 +27,7 @@ class Outcome(NamedTuple):
     has_commit: bool = True
     group_works: bool = True  # a member joins, gets the new record, and commits
 
-    def worse_than(self, other: "Outcome") -> list[str]:
+    def worse_than(self, other: Outcome) -> list[str]:
         """Returns the names of the fields that are worse."""
         return [name for name, own, theirs in zip(self._fields, self, other) if (own < theirs if isinstance(own, bool) else own > theirs)]
 

@@ -23,7 +23,7 @@ class Instance:
 
     def __init__(self, servers, directory, program, argument):
         self.directory, self.log = directory, directory.with_suffix(f".{time.time_ns()}.log")
-        command = [KAFKA, "run-streams", PROGRAMS / program, servers, directory, argument]
+        command: list = [KAFKA, "run-streams", PROGRAMS / program, servers, directory, argument]
         with self.log.open("wb") as log:
             self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
         kill_at_end(self.process)

@@ -210,7 +210,8 @@ class Reader(Client):
         consumer.assign([TopicPartition(self.topic, p, offset) for p, offset in self.following.items()])
 
     def read(self, consumer: Consumer) -> None:
-        records, ends = defaultdict(list), {}
+        records: dict[int, list] = defaultdict(list)
+        ends = {}
         for message in consumer.consume(500, 0.1):
             if message.error() is None:
                 records[message.partition()].append([message.offset(), value_of(message)])

@@ -41,7 +41,7 @@ pytestmark = pytest.mark.slow
 
 PARTITIONS_OF = {IN: range(PARTITIONS), OUT: range(PARTITIONS + 1)}
 ALL_TOPICS = (IN, OUT, "__consumer_offsets", "__transaction_state")
-PROPERTIES = THREE_REPLICAS | {"leader_imbalance_check_interval_seconds": 10, "group_consumer_session_timeout_ms": 6000, "group_consumer_min_session_timeout_ms": 6000}
+PROPERTIES: dict = THREE_REPLICAS | {"leader_imbalance_check_interval_seconds": 10, "group_consumer_session_timeout_ms": 6000, "group_consumer_min_session_timeout_ms": 6000}
 COPIER = [sys.executable, "-m", "tests.faults.histories.copier"]
 CONFLUENT = [*COPIER, "confluent"]
 

@@ -15,7 +15,7 @@ from tests.harness.waiting import LIMIT_S, until
 GROUP, THREADS = "windows", 2
 TASKS = [(id, partition) for id in "012" for partition in PARTITIONS]
 STATEFUL = [task for task in TASKS if task[0] != "0"]
-KEYS = THREE_REPLICAS | {"auto.leader.rebalance.enable": "false", "group.streams.num.standby.replicas": 1}
+KEYS: dict = THREE_REPLICAS | {"auto.leader.rebalance.enable": "false", "group.streams.num.standby.replicas": 1}
 
 
 class Windows(Application):

@@ -139,7 +139,7 @@ def fill(side: Side) -> None:
 @pytest.fixture(scope="class")
 def node(request, base):
     """Kafka's tools with a filled node of the kind that the class names. The share group `live` has a member."""
-    properties = ONE_NODE | {"share.coordinator.state.topic.num.partitions": 1, "auto.create.topics.enable": "false"}
+    properties: dict = ONE_NODE | {"share.coordinator.state.topic.num.partitions": 1, "auto.create.topics.enable": "false"}
     cluster = Cluster(base / "kafka-tool", combined=request.cls.kind, release=kafka_release(), **properties)
     plan = base / "plan.csv"
     plan.write_text("jobs,0,3\n")

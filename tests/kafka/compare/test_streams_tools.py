@@ -145,7 +145,7 @@ def fill(side: Side, node: Node) -> None:
 @pytest.fixture(scope="class")
 def node(request, base):
     """Kafka's tools with a filled node of the kind that the class names. Its members stay without heartbeats."""
-    properties = NO_DELAYS | session_timeout(3_600_000) | {"group.streams.num.standby.replicas": 1, "auto.create.topics.enable": "false"}
+    properties: dict = NO_DELAYS | session_timeout(3_600_000) | {"group.streams.num.standby.replicas": 1, "auto.create.topics.enable": "false"}
     cluster = Cluster(base / "kafka-tool", combined=request.cls.kind, release=kafka_release(), **properties)
     plan = base / "plan.csv"
     plan.write_text("words,0,3\nwords,1,0\n")

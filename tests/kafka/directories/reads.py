@@ -162,7 +162,7 @@ def same_topic(got, want, name):
         if g := got.partitions.get(i):
             for what in ("start", "end", "stable"):
                 collect(eq, getattr(g, what), getattr(w, what), f"{name}-{i} {what}")
-            collect(eq, g.at_time, tuple(map(found_by_time, g.at_time, w.at_time, (*SAMPLES_MS, None), [w] * len(w.at_time))), f"{name}-{i} at_time")
+            collect(eq, g.at_time, tuple(map(found_by_time, g.at_time, w.at_time, (*SAMPLES_MS, None), [w] * len(w.at_time), strict=False)), f"{name}-{i} at_time")
             for isolation, rows in w.records.items():
                 collect(same_records, g.records.get(isolation, []), rows, f"{name}-{i} {isolation}")
     assert not wrong, "; ".join(wrong[:4]) + f" and {len(wrong) - 4} more" * (len(wrong) > 4)

@@ -35,7 +35,7 @@ def stored(group):
 @pytest.mark.kafka
 @pytest.mark.parametrize("kinds", ["akk", "kak"], ids=["created by Kafka", "created by kraftig"])
 def test_each_record_is_counted_once_and_a_move_causes_no_rebalance(tmp_path, kinds):
-    keys = KEYS | {"offsets_topic_num_partitions": 1, "broker_session_timeout_ms": TIMEOUT_MS, "log.cleaner.dedupe.buffer.size": 8_000_000}
+    keys: dict = KEYS | {"offsets_topic_num_partitions": 1, "broker_session_timeout_ms": TIMEOUT_MS, "log.cleaner.dedupe.buffer.size": 8_000_000}
     cluster = Cluster(tmp_path, kinds, **keys, **session_timeout(TIMEOUT_MS))
     for node in cluster.nodes.values():
         node.env = SMALL_JVM

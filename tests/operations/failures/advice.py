@@ -20,7 +20,7 @@ def await_causes(deployment: Deployment, via: list[str], causes: Sequence[str]) 
         status = survey(deployment, timeout_s, via)
         problems = status["problems"]
         found = [problem["kind"] for problem in problems if not problem.get("consequence")]
-        assert len(found) == len(causes) and all(map(re.fullmatch, causes, found)), f"the causes are {found}, not {causes}: {sentences(status)}"
+        assert len(found) == len(causes) and all(map(re.fullmatch, causes, found, strict=True)), f"the causes are {found}, not {causes}: {sentences(status)}"
         assert not problems or not problems[0].get("consequence"), f"the first problem is a consequence: {sentences(status)}"
         return status
     return eventually(check)

@@ -3,7 +3,6 @@
 import re
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 from tests.harness.waiting import LIMIT_S
 from tests.operations.failures import clients
@@ -11,10 +10,9 @@ from tests.operations.failures.deployment import Deployment, Status
 from tests.operations.failures.failure import Failure
 
 FIRST_TIMEOUT_S, MAX_TIMEOUT_S = 4.0, 30.0
-T = TypeVar("T")
 
 
-def eventually(check: Callable[[float], T]) -> T:
+def eventually[T](check: Callable[[float], T]) -> T:
     """Repeats a check until it passes. Its argument is a timeout in seconds, which grows: on a busy machine, a short one looks like a failure."""
     end, timeout_s = time.monotonic() + LIMIT_S, FIRST_TIMEOUT_S
     while True:
