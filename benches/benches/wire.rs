@@ -186,7 +186,11 @@ fn compressed(batch: &[u8], codec: Compression) -> Bytes {
             encoder.write_all(plain).unwrap();
             (3_i16, encoder.finish().unwrap())
         }
-        Compression::Zstd => (4, zstd::encode_all(plain, 3).unwrap()),
+        Compression::Zstd => {
+            let mut encoder = zstd::Encoder::new(Vec::new(), 3).unwrap();
+            encoder.write_all(plain).unwrap();
+            (4, encoder.finish().unwrap())
+        }
         other => panic!("no benchmark compresses with {other}"),
     };
     let mut bytes = BytesMut::from(&batch[..HEADER_SIZE]);

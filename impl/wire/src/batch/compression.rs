@@ -113,7 +113,7 @@ impl Compression {
         if body.is_empty() { Ok(()) } else { Err(self.error(&"bytes follow the first member")) }
     }
 
-    /// Compresses `data` in the same format as Kafka's clients. `level` applies to gzip and
+    /// Compresses `data` in a format that all of Kafka's clients read. `level` applies to gzip and
     /// Zstandard only.
     pub(super) fn compress(self, data: &[u8], level: Option<i32>) -> Result<Vec<u8>, BatchError> {
         let compressed = match self {

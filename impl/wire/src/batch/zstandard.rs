@@ -84,8 +84,11 @@ mod tests {
         })
     }
 
+    /// Returns a frame that does not state its size, as those of Java's producer.
     fn zeros(count: usize) -> Vec<u8> {
-        zstd::encode_all(&vec![0; count][..], 0).unwrap()
+        let mut encoder = zstd::Encoder::new(Vec::new(), 0).unwrap();
+        std::io::Write::write_all(&mut encoder, &vec![0; count]).unwrap();
+        encoder.finish().unwrap()
     }
 
     /// Returns a frame whose blocks each repeat one byte, and whose last block is empty.

@@ -67,7 +67,11 @@ proptest! {
                 std::io::Write::write_all(&mut lz4, &body).unwrap();
                 lz4.finish().unwrap()
             }
-            4 => zstd::encode_all(&body[..], 1).unwrap(),
+            4 => {
+                let mut zstd = zstd::Encoder::new(Vec::new(), 1).unwrap();
+                std::io::Write::write_all(&mut zstd, &body).unwrap();
+                zstd.finish().unwrap()
+            }
             _ => body.to_vec(),
         };
         let batch = raw(attributes & !7 | codec, 3, 0, &compressed);
