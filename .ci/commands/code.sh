@@ -10,7 +10,12 @@ setup() { # GROUP of .ci/setup. It changes the machine only where that is expect
 }
 
 python_packages() { # modules that the scripts import, and linters
-    [ -x "$venv/bin/pip" ] || python3 -m venv "$venv"
+    local is_recent='import sys; sys.exit(sys.version_info < (3, 15) and f"error: the checks need Python 3.15, but {sys.executable} is older")'
+    if ! [ -x "$venv/bin/pip" ] || ! "$venv/bin/python" -c "$is_recent" 2>/dev/null; then
+        rm -rf "$venv"
+        python3 -c "$is_recent"
+        python3 -m venv "$venv"
+    fi
     "$venv/bin/pip" install -q -r tests/requirements.txt -r spec/proof/requirements.txt -r .ci/requirements.txt
 }
 

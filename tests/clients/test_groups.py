@@ -193,8 +193,7 @@ def test_streams_continues_after_a_kill(node, tmp_path):
         until("all words are counted", lambda: has_counted(second, a=100, b=50, c=50))
 
 
-def test_connect_sink_continues_after_a_restart(node, tmp_path, monkeypatch):
-    monkeypatch.setenv("KAFKA_VERSION", "4.2.0")  # the version of the connector in pom.xml, which needs a class that 4.4.0 has moved
+def test_connect_sink_continues_after_a_restart(node, tmp_path):
     worker, sink, file, log = (tmp_path / name for name in ("worker.properties", "sink.properties", "sink.txt", "connect.log"))
     converter = "org.apache.kafka.connect.storage.StringConverter"
     worker.write_text(

@@ -67,6 +67,9 @@ public class Tools {
     }
 
     public static void main(String[] args) throws Exception {
+        if (Runtime.version().feature() < 25) {
+            throw new IllegalStateException("the tests need Java 25, but this is " + Runtime.version());
+        }
         Map<String, Method> tools = new HashMap<>();
         tools.put("alter-configs", Tools.class.getDeclaredMethod("alterConfigs", String[].class));
         tools.put("list-configs", Tools.class.getDeclaredMethod("listConfigs", String[].class));
