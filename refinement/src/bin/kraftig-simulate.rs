@@ -1,5 +1,7 @@
 //! The program `kraftig-simulate`.
 
+use kraftig_node_features as _;
+
 fn main() -> std::process::ExitCode {
     kraftig_refinement::run()
 }
