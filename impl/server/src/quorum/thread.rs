@@ -314,7 +314,7 @@ async fn serve(
                 Ok(Command::Resign) => driver.resign()?,
                 Ok(Command::Unfit(unfit)) => driver.set_unfit(unfit)?,
                 Ok(Command::Leave { reply }) => {
-                    driver.resign()?;
+                    driver.leave()?;
                     leaving = Some((reply, driver.env().now() + RESIGNATION_TIMEOUT));
                 }
                 Ok(Command::Stop { reply }) => {

@@ -81,6 +81,8 @@ pub struct Driver<E: Environment> {
     clean_at: Duration,
     tracer: Tracer,
     timers: BTreeMap<Timer, Duration>,
+    /// Whether the node is shutting down.
+    is_stopping: bool,
     parked: VecDeque<Parked<E::Reply>>,
     peers: Peers,
     replicas: Replicas,
@@ -144,6 +146,7 @@ impl<E: Environment> Driver<E> {
             clean_at,
             tracer,
             timers: BTreeMap::new(),
+            is_stopping: false,
             parked: VecDeque::new(),
             peers: Peers::new(options.request_timeout, options.retry_backoff),
             replicas: Replicas::default(),
@@ -282,6 +285,14 @@ impl<E: Environment> Driver<E> {
     pub fn resign(&mut self) -> Result<(), QuorumError> {
         self.step(Event::Resign)?;
         Ok(())
+    }
+
+    /// Resigns before a shutdown, and stops the election timer for good. The controller has ended,
+    /// so the node must not lead again, however long the others need for their election.
+    pub fn leave(&mut self) -> Result<(), QuorumError> {
+        self.is_stopping = true;
+        self.timers.remove(&Timer::Election);
+        self.resign()
     }
 
     /// Sets whether the controller cannot work with the committed metadata.
@@ -452,6 +463,7 @@ impl<E: Environment> Driver<E> {
                     tracing::info!("The metadata log now starts at the snapshot {to}");
                 }
                 Effect::Flush => self.flush = true,
+                Effect::SetTimer { timer: Timer::Election, .. } if self.is_stopping => {}
                 Effect::SetTimer { timer, min_ms, max_ms } => {
                     let delay = min_ms + self.env.random_below(max_ms - min_ms + 1);
                     let now = self.env.now();

@@ -251,6 +251,23 @@ fn resigned_leader_waits_for_voters_or_a_successor() {
 }
 
 #[test]
+fn a_resigned_leader_campaigns_again_unless_it_shuts_down() {
+    for shuts_down in [false, true] {
+        let directory = tempfile::tempdir().unwrap();
+        let (mut driver, _) = follower(directory.path());
+        elect(&mut driver);
+        if shuts_down { driver.leave() } else { driver.resign() }.unwrap();
+        for _ in 0..3 {
+            driver.env().now += Duration::from_secs(20);
+            driver.fire().unwrap();
+            driver.settle().unwrap();
+        }
+        let campaigns = driver.env().sent.iter().any(|sent| matches!(sent.2, Request::Vote(_)));
+        assert_eq!(campaigns, !shuts_down);
+    }
+}
+
+#[test]
 fn failed_request_is_retried_after_the_backoff() {
     let directory = tempfile::tempdir().unwrap();
     let (mut driver, first) = follower(directory.path());
