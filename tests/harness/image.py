@@ -44,9 +44,9 @@ class ImageTree:
     def __init__(self, root: Path) -> None:
         self.root = root
         run(ROOT / "packaging" / "rootfs", root, "--binary", KRAFTIG)
-        # Unlike the binary of the image, that of the tests may need shared libraries.
-        for library in re.findall(r"(/\S+) \(0x", run("ldd", KRAFTIG, ok=False).stdout):
-            copy = root / library.lstrip("/")
+        # Unlike the binary of the image, that of the tests may need shared libraries. Without a cache, the loader searches only /lib and the like.
+        for name, library in re.findall(r"(?:(\S+) => )?(/\S+) \(0x", run("ldd", KRAFTIG, ok=False).stdout):
+            copy = root / "lib" / name if name else root / library.lstrip("/")
             copy.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(library, copy)
 

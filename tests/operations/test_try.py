@@ -13,7 +13,8 @@ def clone(tmp_path):
     shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
     (tmp_path / "tests/faults").mkdir(parents=True)
     (tmp_path / "tests/faults/test_crash.py").touch()
-    stubs = {"bin/cargo": 'echo "cargo $*"; exit "${BUILD:-0}"', "target/venv/bin/pip": "true", "target/venv/bin/pytest": 'echo "$KRAFTIG $KRAFTIG_CHECK $*"; exit 5'}
+    stubs = {"bin/cargo": 'echo "cargo $*"; exit "${BUILD:-0}"', "target/venv/bin/pip": "true", "target/venv/bin/python": "true",
+             "target/venv/bin/pytest": 'echo "$KRAFTIG $KRAFTIG_CHECK $*"; exit 5'}
     for name, commands in stubs.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(f"#!/bin/sh\n{commands}\n")
