@@ -81,7 +81,7 @@ pub struct Driver<E: Environment> {
     clean_at: Duration,
     tracer: Tracer,
     timers: BTreeMap<Timer, Duration>,
-    /// Whether the node is shutting down.
+    /// Whether the node is shutting down. It then has no timers.
     is_stopping: bool,
     parked: VecDeque<Parked<E::Reply>>,
     peers: Peers,
@@ -287,11 +287,11 @@ impl<E: Environment> Driver<E> {
         Ok(())
     }
 
-    /// Resigns before a shutdown, and stops the election timer for good. The controller has ended,
-    /// so the node must not lead again, however long the others need for their election.
+    /// Resigns before a shutdown. The controller has ended, so the node no longer campaigns, even
+    /// if the others need long for their election. If a campaign is under way and wins, it resigns.
     pub fn leave(&mut self) -> Result<(), QuorumError> {
         self.is_stopping = true;
-        self.timers.remove(&Timer::Election);
+        self.timers.clear();
         self.resign()
     }
 
@@ -310,6 +310,9 @@ impl<E: Environment> Driver<E> {
     /// Flushes the appended records with a single flush, then sends the pending requests to other
     /// voters.
     pub fn settle(&mut self) -> Result<(), QuorumError> {
+        if self.is_stopping && self.state.is_leader() {
+            self.resign()?;
+        }
         while std::mem::take(&mut self.flush) {
             let end = self.storage.flush(self.env.unix_ms())?;
             self.step(Event::Flushed { end })?;
@@ -463,7 +466,7 @@ impl<E: Environment> Driver<E> {
                     tracing::info!("The metadata log now starts at the snapshot {to}");
                 }
                 Effect::Flush => self.flush = true,
-                Effect::SetTimer { timer: Timer::Election, .. } if self.is_stopping => {}
+                Effect::SetTimer { .. } if self.is_stopping => {}
                 Effect::SetTimer { timer, min_ms, max_ms } => {
                     let delay = min_ms + self.env.random_below(max_ms - min_ms + 1);
                     let now = self.env.now();

@@ -251,11 +251,13 @@ fn resigned_leader_waits_for_voters_or_a_successor() {
 }
 
 #[test]
-fn a_resigned_leader_campaigns_again_unless_it_shuts_down() {
-    for shuts_down in [false, true] {
+fn a_voter_campaigns_unless_it_shuts_down() {
+    for (has_led, shuts_down) in [(false, false), (false, true), (true, false), (true, true)] {
         let directory = tempfile::tempdir().unwrap();
         let (mut driver, _) = follower(directory.path());
-        elect(&mut driver);
+        if has_led {
+            elect(&mut driver);
+        }
         if shuts_down { driver.leave() } else { driver.resign() }.unwrap();
         for _ in 0..3 {
             driver.env().now += Duration::from_secs(20);
@@ -263,8 +265,19 @@ fn a_resigned_leader_campaigns_again_unless_it_shuts_down() {
             driver.settle().unwrap();
         }
         let campaigns = driver.env().sent.iter().any(|sent| matches!(sent.2, Request::Vote(_)));
-        assert_eq!(campaigns, !shuts_down);
+        assert_eq!(campaigns, !shuts_down, "has led: {has_led}");
     }
+}
+
+#[test]
+fn a_voter_that_wins_during_its_shutdown_resigns() {
+    let directory = tempfile::tempdir().unwrap();
+    let (mut driver, _) = follower(directory.path());
+    driver.env().now = Duration::from_secs(4);
+    driver.fire().unwrap();
+    driver.leave().unwrap();
+    elect(&mut driver);
+    assert!(driver.is_leaving() && driver.describe().is_none());
 }
 
 #[test]
