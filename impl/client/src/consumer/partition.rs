@@ -124,14 +124,15 @@ impl State {
             && self.needs_metadata()
     }
 
-    /// Adopts the leader in the metadata.
+    /// Adopts the leader in the metadata, unless a later one is known. A replaced leader lacks the
+    /// newest records, so its log would look truncated.
     pub(super) fn update(&mut self, topic: &Topic, index: i32) {
         let index = usize::try_from(index).unwrap_or(usize::MAX);
         let Some((&leader, &epoch)) = topic.leaders.get(index).zip(topic.leader_epochs.get(index))
         else {
             return;
         };
-        let is_outdated = epoch < self.leader_epoch && !self.needs_metadata();
+        let is_outdated = epoch < self.leader_epoch;
         if *self.topic_id.get_or_insert(topic.id) != topic.id || is_outdated {
             return;
         }
@@ -180,5 +181,9 @@ mod tests {
         assert_eq!(next(&state), Some((5, 3, Step::Fetch(7))), "outdated metadata");
         state.update(&topic(5, 4), 0);
         assert_eq!(next(&state), Some((5, 4, Step::Validate(2))));
+        let code = ErrorCode::NOT_LEADER_OR_FOLLOWER;
+        state.fail(Error::Response { code, message: None }, Instant::now());
+        state.update(&topic(1, 3), 0);
+        assert_eq!(next(&state), Some((5, 4, Step::Validate(2))), "outdated, after an error");
     }
 }
