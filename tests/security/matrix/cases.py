@@ -213,7 +213,8 @@ def host_names(kit: Kit) -> Iterator[Case]:
     ]):
         keys = kit.pem(kit.issue(f"host-{number}", "ca", f"subjectAltName={names}\n" if names else "", subject=f"/CN={subject}"))
         for host in hosts.split():
-            yield Case(f"CN={subject} {names} for the host {host}", keys, kit.trust("ca.crt"), host=host)
+            only_java_17_accepts = (names, host) == ("DNS:*.*.kit.org", "a.b.kit.org")
+            yield Case(f"CN={subject} {names} for the host {host}", keys, kit.trust("ca.crt"), host=host, lenient=only_java_17_accepts)
 
 
 GROUPS = [key_stores, trust_stores, pem_texts, extensions, chains, unusual_cas, host_names, signatures, key_types]

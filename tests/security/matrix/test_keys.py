@@ -27,6 +27,7 @@ DATA = ROOT / "impl/security/tests/data"
 def kafka(tmp_path_factory):
     jars = kafka_tool("install").stdout.strip()
     java = ["java", "-XX:+UseSerialGC", "--add-exports=java.base/sun.security.tools.keytool=ALL-UNNAMED", "-cp", f"{jars}/*"]
+    java.append("-Djdk.tls.server.maxInboundCertificateChainLength=10")  # Kafka also runs on Java 17, which has this limit
     return Peer("Kafka", [*java, Path(__file__).with_name("Peer.java")], tmp_path_factory.mktemp("kafka") / "log")
 
 
