@@ -141,8 +141,9 @@ def test_the_gate_compiles_other_crates_once(compiled_by_gate):
 
 
 def test_a_trial_shares_the_build_of_the_tests(monkeypatch):
-    """And that build is incremental."""
-    monkeypatch.delenv("CARGO_INCREMENTAL", raising=False)
+    """And that build is incremental, on a developer's machine."""
+    for variable in ("CARGO_INCREMENTAL", "CI"):  # either one turns that off
+        monkeypatch.delenv(variable, raising=False)
     [build] = re.findall(r"^ *cargo (build .*)", (ROOT / ".ci/try").read_text(), re.M)
     trial = compilations(build)
     assert {each.name for each in trial - compilations("test --workspace")} == set()
