@@ -1,12 +1,12 @@
-//! The directory of a removed replica cannot be renamed, because the disk is full.
+//! The directory of a removed replica must lose its name, despite a full disk or a power loss.
 
 use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use kraftig_log::checkpoint;
 use kraftig_log::disk::simulated::{Access, Disk};
 use kraftig_log::disk::{self, create_dir, list};
+use kraftig_log::{checkpoint, partition_dir};
 use rustix::io::Errno;
 
 use super::*;
@@ -18,17 +18,22 @@ const IDS: [DirectoryId; 2] = [DirectoryId(Uuid([7; 16])), DirectoryId(Uuid([8; 
 struct Setup {
     node: Node,
     disk: Disk,
-    /// Whether renames of "t-0" fail.
+    /// Whether one kind of access fails for lack of space.
     is_full: Arc<AtomicBool>,
 }
 
 impl Setup {
+    /// Renames of "t-0" fail.
     async fn new(name: &str) -> Self {
+        Self::failing(name, (Access::Rename, "t-0")).await
+    }
+
+    async fn failing(name: &str, (kind, file): (Access, &'static str)) -> Self {
         let disk = Disk::mount(&Path::new("/simulated").join(name));
-        let is_full = Arc::new(AtomicBool::new(true));
+        let is_full = Arc::new(AtomicBool::new(false));
         let fails = is_full.clone();
         disk.observe(move |access, path| {
-            if access == Access::Rename && path.ends_with("t-0") && fails.load(Ordering::Acquire) {
+            if access == kind && path.ends_with(file) && fails.load(Ordering::Acquire) {
                 return Err(io::Error::from(Errno::NOSPC));
             }
             Ok(())
@@ -36,6 +41,7 @@ impl Setup {
         let mut setup = Self { node: Node::new(), disk, is_full };
         setup.start(topic("t", 1, 1));
         assert_eq!(outcome(&setup.node.produce("t", batch(3)).await), (0, 0, 0));
+        setup.is_full.store(true, Ordering::Release);
         setup
     }
 
@@ -73,6 +79,26 @@ impl Setup {
         self.is_full.store(false, Ordering::Release);
         self.node.replicas.retry_creation();
         assert_eq!(outcome(&self.node.produce("t", batch(1)).await), (0, 0, 0));
+    }
+
+    /// Stops the node as if "t-0" were younger than the checkpoints. A removal then rewrites none
+    /// of them, which would flush the log directory too.
+    fn stop_without_checkpoints(&self) {
+        self.is_full.store(false, Ordering::Release);
+        self.node.replicas.close();
+        for name in list(&self.path(0)).unwrap().iter().filter(|it| it.ends_with("checkpoint")) {
+            disk::remove(&self.path(0).join(name)).unwrap();
+        }
+        disk::sync_dir(&self.path(0)).unwrap();
+    }
+
+    /// Checks that no power loss brings "t-0" back into the first log directory.
+    fn has_lost_its_name_for_good(&self) {
+        disk::sync_dir(self.disk.path()).unwrap();
+        for seed in 0..16 {
+            let left = self.disk.after_power_loss(&self.disk.path().with_extension("left"), seed);
+            assert!(!disk::exists(&left.path().join("0/t-0")).unwrap(), "seed {seed}");
+        }
     }
 }
 
@@ -175,10 +201,63 @@ async fn a_power_loss_does_not_restore_the_old_name() {
     let mut setup = Setup::new("power-loss").await;
     setup.start(in_directory(2, 1));
     setup.is_created_after_the_rename().await;
-    for seed in 0..16 {
-        let left = setup.disk.after_power_loss(Path::new("/simulated/power-loss-left"), seed);
-        assert!(!disk::exists(&left.path().join("0/t-0")).unwrap(), "seed {seed}");
+    setup.has_lost_its_name_for_good();
+}
+
+#[tokio::test]
+async fn the_rename_of_a_deleted_replica_is_flushed() {
+    let mut setup = Setup::new("flushed-deletion").await;
+    setup.is_full.store(false, Ordering::Release);
+    disk::sync_dir(&setup.path(0)).unwrap();
+    setup.node.change(|image| remove(image, "t"));
+    setup.has_lost_its_name_for_good();
+}
+
+#[tokio::test]
+async fn the_rename_of_a_stray_replica_is_flushed() {
+    let mut setup = Setup::new("flushed-stray").await;
+    setup.stop_without_checkpoints();
+    setup.start(in_directory(2, 1));
+    setup.has_lost_its_name_for_good();
+}
+
+#[tokio::test]
+async fn the_rename_of_an_unusable_replica_is_flushed() {
+    let mut setup = Setup::new("flushed-unusable").await;
+    setup.stop_without_checkpoints();
+    create_dir(&setup.path(0).join("t-0/00000000000000000009.log")).unwrap();
+    setup.start(in_directory(1, 0));
+    setup.node.change(|image| remove(image, "t"));
+    setup.has_lost_its_name_for_good();
+}
+
+#[tokio::test]
+async fn a_start_flushes_a_rename_from_before_a_crash() {
+    for rename in [partition_dir::mark_deleted, partition_dir::set_aside] {
+        let mut setup = Setup::new("flushed-after-crash").await;
+        setup.stop_without_checkpoints();
+        rename(&setup.path(0).join("t-0")).unwrap();
+        setup.start(in_directory(2, 1));
+        setup.has_lost_its_name_for_good();
     }
+}
+
+#[tokio::test]
+async fn a_new_replica_waits_for_the_flush_of_the_rename() {
+    let mut setup = Setup::failing("unflushed", (Access::Flush, "0")).await;
+    setup.node.change(|image| {
+        remove(image, "t");
+        put(image, in_directory(2, 1));
+    });
+    for _ in 0..2 {
+        let refused = setup.node.produce("t", batch(1)).await;
+        assert_eq!(refused.error_code, ErrorCode::NOT_LEADER_OR_FOLLOWER.0);
+        setup.node.replicas.retry_creation();
+    }
+    setup.is_full.store(false, Ordering::Release);
+    setup.node.replicas.retry_creation();
+    assert_eq!(outcome(&setup.node.produce("t", batch(1)).await), (0, 0, 0));
+    setup.has_lost_its_name_for_good();
 }
 
 #[tokio::test]

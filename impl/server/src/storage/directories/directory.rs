@@ -13,7 +13,7 @@ use kraftig_host::descriptors;
 use kraftig_host::sync::lock;
 use kraftig_log::LogError;
 use kraftig_log::checkpoint::CheckpointError;
-use kraftig_log::disk::DiskError;
+use kraftig_log::disk::{self, DiskError};
 use kraftig_log::partition_dir::replica_name;
 use kraftig_spec::types::DirectoryId;
 use kraftig_wire::ErrorCode;
@@ -65,6 +65,8 @@ pub(crate) struct LogDirectory {
     pub(in crate::storage) checkpoint_writers: Semaphore,
     /// The directories of removed replicas that still have the replica's name.
     pub(in crate::storage) unrenamed: Mutex<BTreeMap<PathBuf, Mark>>,
+    /// Whether a power loss could give the directory of a removed replica its name back.
+    has_unflushed_renames: AtomicBool,
 }
 
 /// The end of the new name of a directory.
@@ -104,6 +106,7 @@ impl LogDirectory {
             checkpoints: Mutex::default(),
             checkpoint_writers: Semaphore::new(1),
             unrenamed: Mutex::default(),
+            has_unflushed_renames: AtomicBool::new(false),
         }
     }
 
@@ -200,6 +203,23 @@ impl LogDirectory {
             return;
         }
         self.take_offline(error);
+    }
+
+    /// Records that the directory of a removed replica was renamed, for
+    /// [`flush_renames`](Self::flush_renames).
+    pub(in crate::storage) fn note_rename(&self) {
+        self.has_unflushed_renames.store(true, Ordering::Release);
+    }
+
+    /// Makes the recorded renames durable, all with one flush. Returns `false` on failure; the next
+    /// call retries. No replica may be removed meanwhile.
+    pub(in crate::storage) fn flush_renames(&self) -> bool {
+        if self.is_offline() || !self.has_unflushed_renames.load(Ordering::Acquire) {
+            return true;
+        }
+        let is_flushed = disk::sync_dir(&self.path).inspect_err(|error| self.fail(error)).is_ok();
+        self.has_unflushed_renames.store(!is_flushed, Ordering::Release);
+        is_flushed
     }
 
     /// Registers the directory of a removed replica whose rename has failed.

@@ -89,7 +89,7 @@ impl ReplicaManager {
         let leftovers = self.take_leftovers(&mut found);
         let strays = self.set_aside_unknown(found, new);
         self.forget_strays(&strays, &to_make);
-        let may_create = self.directories.forget_entries(gone);
+        let may_create = self.release_names(gone);
         self.settle_strays(new, &mut to_make, !may_create);
         self.place(&mut to_make, is_first, &new_unused);
         let made = self.make(to_make, may_create);

@@ -138,7 +138,7 @@ impl ReplicaManager {
         if uncreated.is_empty() {
             return;
         }
-        let may_create = self.directories.forget_entries([]);
+        let may_create = self.release_names([]);
         let now = now_ms();
         for partition in uncreated {
             let wanted = self

@@ -71,7 +71,10 @@ impl ReplicaManager {
             }
             let delay = Duration::from_millis(partition.config().file_delete_delay_ms);
             match partition.take_log().map(Log::delete) {
-                Some(Ok(Some(path))) => self.cluster.removals.add(path, delay),
+                Some(Ok(Some(path))) => {
+                    partition.directory.note_rename();
+                    self.cluster.removals.add(path, delay);
+                }
                 Some(Err(e)) => {
                     partition.directory.fail(&e);
                     partition.directory.rename_later(partition.path(), Mark::Delete);
@@ -91,11 +94,14 @@ fn set_unusable_aside(directory: &LogDirectory, path: &Path) {
     let is_own = partition_dir::exists_with_exact_name(path).unwrap_or_default();
     if is_own && holds_replica(path).unwrap_or_default() {
         match partition_dir::set_aside(path) {
-            Ok(aside) => tracing::warn!(
-                "The topic of the unusable replica {} was deleted. Renamed the directory to {}",
-                path.display(),
-                aside.display()
-            ),
+            Ok(aside) => {
+                directory.note_rename();
+                tracing::warn!(
+                    "The topic of the unusable replica {} was deleted. Renamed the directory to {}",
+                    path.display(),
+                    aside.display()
+                );
+            }
             Err(error) if error.is_out_of_room() => {
                 directory.fail(&error);
                 directory.rename_later(path.to_owned(), Mark::Stray);

@@ -333,7 +333,10 @@ fn set_aside(
                 }
                 Err(_) => partition_dir::set_aside(&found.path).map_err(LogError::from),
             };
-            renamed.extend(aside.as_ref().ok().cloned());
+            if let Ok(path) = &aside {
+                directory.note_rename();
+                renamed.push(path.clone());
+            }
             match aside {
                 Ok(path) if is_spare => tracing::warn!(
                     "{topic}-{index}: {}. Renamed this one to {}",

@@ -63,7 +63,7 @@ impl ReplicaManager {
         let directory = &self.directories[directory];
         let new = New::empty(&topic, index, partition, config, Some(directory.clone()));
         let made = wait(|| {
-            let may_create = self.directories.forget_entries([]);
+            let may_create = self.release_names([]);
             self.make(vec![new], may_create).pop()
         });
         let made = made.ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)?;

@@ -79,6 +79,11 @@ impl ReplicaManager {
             if is_complete {
                 directory.set_in_doubt(false);
             }
+            let has_renamed = !contents.deleted.is_empty() || !contents.strays.is_empty();
+            if has_renamed && !directory.was_clean {
+                // The crash may have come before the flush.
+                directory.note_rename();
+            }
             for path in contents.deleted {
                 self.cluster.removals.add(path, Duration::ZERO);
             }

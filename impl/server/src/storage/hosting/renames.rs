@@ -1,8 +1,8 @@
-//! Repeats the renames of removed replicas that have failed for lack of disk space or file
-//! descriptors. Kafka takes the log directory offline instead.
+//! Completes the renames of removed replicas: flushes them, and repeats those that have failed for
+//! lack of disk space or file descriptors. Kafka takes the log directory offline instead.
 //!
-//! Until such a directory has lost its name, no log directory gets a new replica with that name.
-//! The next start could not tell which of the two is the current one.
+//! Until such a directory has durably lost its name, no log directory gets a new replica with that
+//! name. The next start could not tell which of the two is the current one.
 
 use std::path::Path;
 use std::time::Duration;
@@ -12,9 +12,20 @@ use kraftig_log::disk::{self, DiskError};
 use kraftig_log::partition_dir;
 
 use super::ReplicaManager;
-use crate::storage::directories::Mark;
+use crate::storage::directories::{Mark, Name};
 
 impl ReplicaManager {
+    /// Makes the names of removed replicas available to new ones: flushes the renames, and removes
+    /// the entries of `gone` from the checkpoints. Returns `false` on failure; the next call
+    /// retries. The caller holds the lock `making`.
+    pub(super) fn release_names(&self, gone: impl IntoIterator<Item = Name>) -> bool {
+        let mut are_flushed = true;
+        for directory in self.directories() {
+            are_flushed &= directory.flush_renames();
+        }
+        self.directories.forget_entries(gone) && are_flushed
+    }
+
     /// Whether any log directory awaits the rename of a partition.
     pub(super) fn awaits_rename(&self, topic: &str, index: i32) -> bool {
         self.directories.iter().any(|directory| directory.awaits_rename(topic, index))
