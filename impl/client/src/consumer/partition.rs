@@ -132,7 +132,8 @@ impl State {
         else {
             return;
         };
-        let is_outdated = epoch < self.leader_epoch;
+        // Metadata without epochs cannot be compared.
+        let is_outdated = epoch != NO_EPOCH && epoch < self.leader_epoch;
         if *self.topic_id.get_or_insert(topic.id) != topic.id || is_outdated {
             return;
         }
@@ -185,5 +186,7 @@ mod tests {
         state.fail(Error::Response { code, message: None }, Instant::now());
         state.update(&topic(1, 3), 0);
         assert_eq!(next(&state), Some((5, 4, Step::Validate(2))), "outdated, after an error");
+        state.update(&topic(1, NO_EPOCH), 0);
+        assert_eq!(next(&state), Some((1, NO_EPOCH, Step::Fetch(7))), "without epochs");
     }
 }
