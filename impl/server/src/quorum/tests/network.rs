@@ -262,6 +262,17 @@ async fn successor_is_elected_before_a_leader_shuts_down() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_voter_is_not_elected_again_in_its_shutdown() {
+    let (quorum, only) = Quorum::started(1).await;
+    let handle = &quorum.nodes[&only].handle;
+    let led = handle.status().epoch;
+    handle.leave().await;
+    // Ten election timeouts.
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    assert_eq!((handle.describe().await, handle.status().epoch), (None, led));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn observer_replicates_from_successive_leaders() {
     let (mut quorum, first) = Quorum::started(3).await;
     quorum.start(7, CLUSTER_ID).await;
