@@ -576,6 +576,8 @@ impl Log {
             // An earlier attempt to create the directory may have failed.
             if self.owns_directory()? {
                 disk::remove_dir(&self.directory)?;
+                // The caller sees no change that it would flush.
+                self.directory.parent().map_or(Ok(()), disk::sync_dir)?;
             }
             return Ok(None);
         }

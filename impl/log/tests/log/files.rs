@@ -1,10 +1,12 @@
 //! Tests that the files of a log have Kafka's format and names, and when they are open.
 
 use std::fs;
+use std::path::Path;
 use std::sync::Arc;
 
 use crate::common::{FIRST, Replica, TOPIC, batch, content, fill, listing, small};
-use kraftig_log::{Known, Log, LogConfig, LogError};
+use kraftig_log::disk::simulated::Disk;
+use kraftig_log::{Known, Log, LogConfig, LogError, disk};
 use kraftig_wire::batch::BatchHeader;
 
 #[test]
@@ -174,6 +176,19 @@ fn complete_segments_are_not_kept_open() {
         log.flush(0).unwrap();
         content(&mut log);
         assert_eq!(open(), 1, "the active segment");
+    }
+}
+
+#[test]
+fn the_directory_of_a_deleted_log_without_files_does_not_return() {
+    let disk = Disk::mount(Path::new("/simulated/deleted-without-files"));
+    let directory = disk.path().join("t-0");
+    let log = Log::create(&directory, TOPIC, Some(0), Arc::new(small()), 0).unwrap();
+    disk::create_dir_durably(&directory).unwrap();
+    assert_eq!(log.delete().unwrap(), None);
+    for seed in 0..16 {
+        let left = disk.after_power_loss(&disk.path().with_extension("left"), seed);
+        assert!(!disk::exists(&left.path().join("t-0")).unwrap(), "seed {seed}");
     }
 }
 

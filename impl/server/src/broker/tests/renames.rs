@@ -18,23 +18,23 @@ const IDS: [DirectoryId; 2] = [DirectoryId(Uuid([7; 16])), DirectoryId(Uuid([8; 
 struct Setup {
     node: Node,
     disk: Disk,
-    /// Whether one kind of access fails for lack of space.
+    /// Whether one kind of access fails for lack of space or file descriptors.
     is_full: Arc<AtomicBool>,
 }
 
 impl Setup {
     /// Renames of "t-0" fail.
     async fn new(name: &str) -> Self {
-        Self::failing(name, (Access::Rename, "t-0")).await
+        Self::failing(name, Access::Rename, "t-0", Errno::NOSPC).await
     }
 
-    async fn failing(name: &str, (kind, file): (Access, &'static str)) -> Self {
+    async fn failing(name: &str, kind: Access, file: &'static str, errno: Errno) -> Self {
         let disk = Disk::mount(&Path::new("/simulated").join(name));
         let is_full = Arc::new(AtomicBool::new(false));
         let fails = is_full.clone();
         disk.observe(move |access, path| {
             if access == kind && path.ends_with(file) && fails.load(Ordering::Acquire) {
-                return Err(io::Error::from(Errno::NOSPC));
+                return Err(io::Error::from(errno));
             }
             Ok(())
         });
@@ -244,7 +244,7 @@ async fn a_start_flushes_a_rename_from_before_a_crash() {
 
 #[tokio::test]
 async fn a_new_replica_waits_for_the_flush_of_the_rename() {
-    let mut setup = Setup::failing("unflushed", (Access::Flush, "0")).await;
+    let mut setup = Setup::failing("unflushed", Access::Flush, "0", Errno::MFILE).await;
     setup.node.change(|image| {
         remove(image, "t");
         put(image, in_directory(2, 1));

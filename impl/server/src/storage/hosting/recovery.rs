@@ -79,11 +79,6 @@ impl ReplicaManager {
             if is_complete {
                 directory.set_in_doubt(false);
             }
-            let has_renamed = !contents.deleted.is_empty() || !contents.strays.is_empty();
-            if has_renamed && !directory.was_clean {
-                // The crash may have come before the flush.
-                directory.note_rename();
-            }
             for path in contents.deleted {
                 self.cluster.removals.add(path, Duration::ZERO);
             }
@@ -309,10 +304,10 @@ fn open(
     let cleaned = cleaned.unwrap_or_default();
     // The same file, after that correction.
     let compacted = LazyCell::new(|| offsets(CLEANER));
-    // Log start offsets count as stored from now on. A crash may have interrupted their flush.
+    // Log start offsets count as stored from now on, and the names of removed replicas as free. A
+    // crash may have come before their flush.
     let flush = || disk::sync_dir(&directory.path).map_err(LogError::from);
     if !common.clean
-        && !starts.is_empty()
         && let Some(Err(error)) = opening.retry_until_done(directory, flush)
     {
         directory.fail(&error);

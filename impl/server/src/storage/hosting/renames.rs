@@ -2,7 +2,8 @@
 //! lack of disk space or file descriptors. Kafka takes the log directory offline instead.
 //!
 //! Until such a directory has durably lost its name, no log directory gets a new replica with that
-//! name. The next start could not tell which of the two is the current one.
+//! name. The next start could not tell which of the two is the current one. Nothing waits for a
+//! log directory that is offline, as it may never return.
 
 use std::path::Path;
 use std::time::Duration;
