@@ -95,7 +95,7 @@ pub(super) struct Step<'a> {
     /// and is discarded.
     pub(super) can_append: bool,
     /// The previous values of the offsets that its records replace, if the caller needs them.
-    pub(super) replaced: Option<Replaced>,
+    pub(super) replaced: Option<Vec<Replaced>>,
 }
 
 impl<'a> Step<'a> {
@@ -142,7 +142,7 @@ impl Step<'_> {
     /// Applies a record to the group and appends it. Decisions and replay share one function.
     pub(super) fn append(&mut self, record: Record) {
         if let (Some(replaced), Record::Offset(at, _)) = (&mut self.replaced, &record) {
-            replaced.push((at.clone(), self.group.offsets.get(&at.topic, at.partition).cloned()));
+            replaced.push(Replaced::of(&self.group.offsets, at));
         }
         if self.can_append {
             replay(self.group, &record);

@@ -3,6 +3,7 @@
 mod commit;
 mod expire;
 mod open;
+mod replaced;
 mod state;
 
 #[cfg(all(test, not(feature = "model")))]
@@ -10,5 +11,6 @@ mod tests;
 
 pub use commit::commit_in_transaction;
 pub(super) use commit::validate_in_transaction;
+pub(super) use replaced::Replaced;
+pub(super) use state::replay;
 pub use state::{Committed, Offsets, TopicPartition, Unstable, end_transaction, replay_pending};
-pub(super) use state::{Replaced, replay};

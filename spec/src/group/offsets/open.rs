@@ -40,6 +40,11 @@ impl Open {
         pending.push(Pending { producer_id, committed: Some(committed) });
     }
 
+    /// Makes a partition count as open, even if it has no pending offset.
+    pub(super) fn mark(&mut self, at: &TopicPartition) {
+        self.0.entry(at.clone()).or_default();
+    }
+
     /// Discards pending offsets that precede a commit without a transaction.
     pub(super) fn supersede(&mut self, at: &TopicPartition) {
         if let Some(pending) = self.0.get_mut(at) {

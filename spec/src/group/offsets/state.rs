@@ -41,9 +41,6 @@ impl Committed {
     }
 }
 
-/// The previous values of committed offsets, in the order of their changes.
-pub(in crate::group) type Replaced = Vec<(TopicPartition, Option<Committed>)>;
-
 /// An open transaction may change the offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Unstable;

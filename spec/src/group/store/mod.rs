@@ -20,8 +20,8 @@ use crate::coordinator::Kind;
 #[derive(Debug, Default)]
 pub struct Store {
     groups: HashMap<Text, Group>,
-    /// The previous values of offsets whose new values are uncommitted.
-    replaced: HashMap<Text, Replaced>,
+    /// The previous values of offsets whose new values are uncommitted, oldest first.
+    replaced: HashMap<Text, Vec<Replaced>>,
     /// Open transactions with offsets, by producer id.
     open: BTreeMap<i64, OpenTransaction>,
     options: Options,
@@ -87,6 +87,9 @@ impl Store {
         }
         for id in self.open.remove(&producer_id).into_iter().flat_map(|open| open.groups) {
             if let Some(group) = self.groups.get_mut(&id) {
+                for replaced in self.replaced.get_mut(&id).into_iter().flatten() {
+                    replaced.note_transactions(&group.offsets);
+                }
                 offsets::end_transaction(group, producer_id, is_committed);
                 if group.is_gone() {
                     self.groups.remove(&id);
@@ -165,8 +168,8 @@ impl Store {
         let group = self.groups.get(id);
         let Some(replaced) = self.replaced.get(id) else { return read(group) };
         let mut committed = group.cloned().unwrap_or_default();
-        for (at, previous) in replaced.iter().rev() {
-            committed.offsets.restore(at, previous.as_ref());
+        for replaced in replaced.iter().rev() {
+            replaced.restore(&mut committed.offsets);
         }
         read(Some(&committed).filter(|group| !group.is_gone()))
     }

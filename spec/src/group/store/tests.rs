@@ -90,6 +90,35 @@ fn an_open_transaction_is_visible_while_the_first_offset_is_uncommitted() {
 }
 
 #[test]
+fn an_uncommitted_change_hides_no_transaction() {
+    let delete = Event::DeleteOffsets(Caller(0), vec![at()]);
+    for (event, last) in [(delete, None), (Event::Delete(Caller(0)), None), (commit(3), Some(3))] {
+        let mut store = Store::default();
+        store.replay("g".into(), &record(1));
+        store.replay_pending(PRODUCER, 1, &"g".into(), &record(2));
+        store.apply(event);
+        assert_eq!((store.offset(true), store.offset(false)), (Err(Unstable), Ok(Some(1))));
+        store.end_transaction(PRODUCER, 2, true);
+        assert_eq!(store.offset(true), Err(Unstable), "the offset is 2 if the change gets lost");
+        store.all_committed();
+        assert_eq!(store.offset(true), Ok(last));
+    }
+}
+
+#[test]
+fn an_offset_from_before_a_transaction_is_not_stable_after_it() {
+    let mut store = Store::default();
+    store.replay("g".into(), &record(1));
+    store.apply(commit(2));
+    assert_eq!(store.offset(true), Ok(Some(1)), "without a transaction");
+    store.replay_pending(PRODUCER, 2, &"g".into(), &record(3));
+    store.end_transaction(PRODUCER, 3, true);
+    assert_eq!(store.offset(true), Err(Unstable));
+    store.all_committed();
+    assert_eq!(store.offset(true), Ok(Some(3)));
+}
+
+#[test]
 fn a_marker_ends_no_later_transaction() {
     let mut store = Store::default();
     store.replay_pending(PRODUCER, 5, &"g".into(), &record(1));
