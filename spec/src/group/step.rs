@@ -141,8 +141,8 @@ impl Step<'_> {
 
     /// Applies a record to the group and appends it. Decisions and replay share one function.
     pub(super) fn append(&mut self, record: Record) {
-        if let (Some(replaced), Record::Offset(at, _)) = (&mut self.replaced, &record) {
-            replaced.push(Replaced::of(&self.group.offsets, at));
+        if let (Some(replaced), Record::Offset(at, new)) = (&mut self.replaced, &record) {
+            replaced.push(Replaced::of(&self.group.offsets, at, new.is_none()));
         }
         if self.can_append {
             replay(self.group, &record);

@@ -14,9 +14,12 @@ pub(in crate::group) struct Replaced {
 
 impl Replaced {
     /// Saves an offset that is about to change.
-    pub(in crate::group) fn of(offsets: &Offsets, at: &TopicPartition) -> Self {
+    pub(in crate::group) fn of(offsets: &Offsets, at: &TopicPartition, is_deletion: bool) -> Self {
         let previous = offsets.get(&at.topic, at.partition).cloned();
-        Self { at: at.clone(), previous, is_unstable: offsets.is_open(at) }
+        // A deleted group forgets that it is transactional, so `settle_offsets` would not show
+        // whether another coordinator has committed a transaction since.
+        let may_be_outdated = is_deletion && offsets.is_transactional && previous.is_some();
+        Self { at: at.clone(), previous, is_unstable: offsets.is_open(at) || may_be_outdated }
     }
 
     /// Notes a transaction that has begun after the change, before its marker is applied.

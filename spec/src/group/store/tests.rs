@@ -119,6 +119,20 @@ fn an_offset_from_before_a_transaction_is_not_stable_after_it() {
 }
 
 #[test]
+fn a_transactional_group_has_no_stable_offset_while_it_is_deleted() {
+    for (is_transactional, expected) in [(false, Ok(Some(1))), (true, Err(Unstable))] {
+        let mut store = Store::default();
+        store.replay("g".into(), &record(1));
+        if is_transactional {
+            store.replay_pending(PRODUCER, 1, &"g".into(), &record(1));
+            store.end_transaction(PRODUCER, 2, true);
+        }
+        store.apply(Event::Delete(Caller(0)));
+        assert_eq!(store.offset(true), expected);
+    }
+}
+
+#[test]
 fn a_marker_ends_no_later_transaction() {
     let mut store = Store::default();
     store.replay_pending(PRODUCER, 5, &"g".into(), &record(1));
