@@ -96,7 +96,7 @@ def test_handshake_after_authentication_without_a_session_lifetime(node):
 
 def test_oauth_unsecured_tokens_with_the_default_validator(node):
     def login(**changes):
-        return node.login("", "OAUTHBEARER", jwt({"sub": "carol", "exp": time.time() + 60, **changes}))
+        return node.login("", "OAUTHBEARER", jwt({"sub": "carol", "exp": int(time.time()) + 60, **changes}))
 
     with login() as client:
         assert 50000 < client.session_ms <= 60000
