@@ -3,6 +3,8 @@
 
 use std::fmt::Write as _;
 
+use time::{Duration, UtcDateTime};
+
 /// Why a text is not in the properties format.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: '\\u' must be followed by four hexadecimal digits")]
@@ -163,30 +165,17 @@ fn escape(out: &mut String, text: &str, every_space: bool) {
 /// Appends the first comment lines of Kafka's files: an empty one, and the time (`Date.toString` in
 /// UTC).
 pub fn store_header(out: &mut String, unix_seconds: i64) {
-    const DAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
-    const MONTHS: [&str; 12] =
-        ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
-    let days = unix_seconds.div_euclid(86_400);
-    let second = unix_seconds.rem_euclid(86_400);
-    // Converts days since 1970-01-01 to a civil date. The years begin in March, so that the leap
-    // day is the last day of a year.
-    let shifted = days + 719_468;
-    let era = shifted.div_euclid(146_097);
-    let day_of_era = shifted.rem_euclid(146_097);
-    let year_of_era =
-        (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let march_month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * march_month + 2) / 5 + 1;
-    let month = (march_month + 2) % 12;
-    let year = era * 400 + year_of_era + i64::from(month < 2);
-    let (hour, minute, second) = (second / 3_600, second / 60 % 60, second % 60);
-    let weekday = DAYS[days.rem_euclid(7) as usize];
-    let month = MONTHS[month as usize];
+    // `UtcDateTime` ends with the year 9999. Dates and weekdays repeat after this time.
+    const CYCLE_YEARS: i64 = 400;
+    const CYCLE_SECONDS: i64 = 146_097 * 86_400;
+    let at = UtcDateTime::UNIX_EPOCH + Duration::seconds(unix_seconds.rem_euclid(CYCLE_SECONDS));
+    let year = i64::from(at.year()) + unix_seconds.div_euclid(CYCLE_SECONDS) * CYCLE_YEARS;
+    let (weekday, month, day) = (at.weekday().to_string(), at.month().to_string(), at.day());
+    let (hour, minute, second) = at.as_hms();
     // Writing to a String cannot fail.
     let _ = write!(
         out,
-        "#\n#{weekday} {month} {day:02} {hour:02}:{minute:02}:{second:02} UTC {year}\n"
+        "#\n#{weekday:.3} {month:.3} {day:02} {hour:02}:{minute:02}:{second:02} UTC {year}\n"
     );
 }
 
@@ -255,5 +244,7 @@ mod tests {
         assert_eq!(header(1_795_322_002), "#\n#Sun Nov 22 04:33:22 UTC 2026\n");
         assert_eq!(header(951_782_400), "#\n#Tue Feb 29 00:00:00 UTC 2000\n");
         assert_eq!(header(4_107_542_399), "#\n#Sun Feb 28 23:59:59 UTC 2100\n");
+        assert_eq!(header(-1), "#\n#Wed Dec 31 23:59:59 UTC 1969\n");
+        assert_eq!(header(253_402_300_800), "#\n#Sat Jan 01 00:00:00 UTC 10000\n");
     }
 }

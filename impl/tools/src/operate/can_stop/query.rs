@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use kraftig_client::HostPort;
 use kraftig_wire::messages::describe_configs_request::{
     DescribeConfigsRequest, DescribeConfigsResource,
@@ -16,7 +17,7 @@ use super::decision::{Observation, Obstacle, Partition, View};
 use crate::common::words::list;
 use crate::operate::nodes::Nodes;
 use crate::operate::survey::{
-    Cluster, NoResult, Quorum, Stage, VoterState, join_all, query_quorum, query_voter,
+    Cluster, NoResult, Quorum, Stage, VoterState, query_quorum, query_voter,
 };
 
 /// Maximum wait for the voters. Firewalls often drop the connections of clients to controllers.

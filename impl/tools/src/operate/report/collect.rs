@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::env::consts::{ARCH, OS};
 
+use futures_util::future::join_all;
 use kraftig_client::{ConnectionError, HostPort};
 use kraftig_spec::controller::record::{BROKER_RESOURCE, TOPIC_RESOURCE};
 use kraftig_spec::controller::topic_config::ConfigSource;
@@ -23,7 +24,7 @@ use kraftig_wire::messages::describe_quorum_response::ReplicaState;
 use serde_json::{Value, json};
 
 use super::secrets;
-use crate::operate::survey::{BrokerState, NoResult, Stage, Survey, join_all};
+use crate::operate::survey::{BrokerState, NoResult, Stage, Survey};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Maximum number of topics in a request.
@@ -69,7 +70,7 @@ struct Node<'a> {
 /// Returns the report. Its texts may still contain secrets.
 pub(super) async fn report(stage: Stage<'_>, survey: &Survey) -> Value {
     let nodes = nodes(survey);
-    let results = join_all(nodes.iter().map(|node| node.report(stage, survey)).collect()).await;
+    let results = join_all(nodes.iter().map(|node| node.report(stage, survey))).await;
     let (nodes, missing): (Vec<_>, Vec<_>) = results.into_iter().unzip();
     let mut missing = missing.concat();
     if nodes.is_empty() {
@@ -113,7 +114,7 @@ impl Node<'_> {
         let mut report = json!({ "role": self.role, "id": self.id, "address": self.address });
         let queries = self.parts.iter().map(|part| self.query(stage, survey, *part));
         let mut missing = BTreeMap::<String, Vec<&str>>::new();
-        for (part, result) in self.parts.iter().zip(join_all(queries.collect()).await) {
+        for (part, result) in self.parts.iter().zip(join_all(queries).await) {
             report[part.name()] = result.unwrap_or_else(|why| {
                 let why = match why {
                     NoResult::Connection(ConnectionError::NotServed(api)) => {

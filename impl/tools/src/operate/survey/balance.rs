@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::future::join_all;
 use kraftig_wire::Str;
 use kraftig_wire::messages::describe_configs_request::{
     DescribeConfigsRequest, DescribeConfigsResource,
@@ -12,7 +13,7 @@ use kraftig_wire::messages::describe_configs_request::{
 
 use super::brokers::Cluster;
 use super::findings::{Commands, Kind};
-use super::nodes::{Stage, join_all};
+use super::nodes::Stage;
 use super::{Broker, BrokerState, Finding, Partition, Survey};
 use crate::common::throttles::{BROKER, BROKER_SOURCE, RATES};
 use crate::common::words::{choose, count, number, subject};

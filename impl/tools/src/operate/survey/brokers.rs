@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::future::join_all;
 use kraftig_client::{ConnectionError, HostPort};
 use kraftig_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use kraftig_wire::messages::describe_cluster_response::DescribeClusterBroker;
@@ -12,7 +13,7 @@ use kraftig_wire::messages::describe_obstacles_response::DescribeObstaclesRespon
 
 use super::description::Description;
 use super::gaps::{Gaps, Subject};
-use super::nodes::{NoResult, Stage, first_success, join_all};
+use super::nodes::{NoResult, Stage, first_success};
 use super::{Broker, BrokerState, Disk, Survey, TieredStorage, Topic, damage, tiering};
 
 /// The cluster according to one broker.

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use clap::Args;
+use futures_util::future::join_all;
 use kraftig_client::{Bootstrap, HostPort};
 use kraftig_tools_common::client::address;
 use kraftig_wire::messages::describe_metadata_request::DescribeMetadataRequest;
@@ -12,7 +13,7 @@ use kraftig_wire::messages::describe_metadata_response::{
 };
 
 use super::brokers::{self, Cluster};
-use super::nodes::{NoResult, Stage, first_success, join_all};
+use super::nodes::{NoResult, Stage, first_success};
 use super::{Broker, BrokerState, Voter, controllers, quorum};
 
 /// The flags that name the first nodes.

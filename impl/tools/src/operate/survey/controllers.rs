@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use kraftig_client::ConnectionError::{Connect, NoAddress, Resolve};
 use kraftig_client::HostPort;
 use kraftig_wire::messages::describe_cluster_request::DescribeClusterRequest;
@@ -11,7 +12,7 @@ use tokio::time::Instant;
 
 use super::Voter;
 use super::description::Description;
-use super::nodes::{NoResult, Stage, join_all};
+use super::nodes::{NoResult, Stage};
 use super::quorum::describe_log;
 use crate::operate::quorum::Trouble;
 
@@ -45,7 +46,7 @@ pub(super) async fn probe(
         let report = query(stage, voter, cluster_id).await?;
         Ok((report, Description::query(stage, &address_of(voter)?).await))
     };
-    let results = join_all(voters.iter().map(probe).collect()).await;
+    let results = join_all(voters.iter().map(probe)).await;
     let mut all = Vec::new();
     for (voter, result) in voters.iter_mut().zip(results) {
         if let Err(why) = &result

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::future::join_all;
 use kraftig_client::HostPort;
 use kraftig_wire::messages::consumer_group_describe_request::ConsumerGroupDescribeRequest;
 use kraftig_wire::messages::describe_groups_request::DescribeGroupsRequest;
@@ -19,7 +20,7 @@ use kraftig_wire::{ErrorCode, Str};
 
 use super::brokers::Cluster;
 use super::gaps::{Gaps, Subject};
-use super::nodes::{NoResult, Stage, join_all};
+use super::nodes::{NoResult, Stage};
 use super::partitions::{self, Key};
 use super::{Group, GroupOffset};
 use crate::common::group_admin::group::classic_assignment;

@@ -46,7 +46,7 @@ use findings::Commands;
 pub(crate) use findings::Finding;
 use gaps::{Gaps, Subject};
 use groups::Candidate;
-pub(crate) use nodes::{NoResult, Pool, Stage, join_all};
+pub(crate) use nodes::{NoResult, Pool, Stage};
 use progress::Stalls;
 pub(crate) use quorum::query as query_quorum;
 use rates::Rates;

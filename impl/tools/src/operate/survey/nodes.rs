@@ -3,14 +3,13 @@
 //! `Client` does not fit here. It waits for nodes that fail, and it has one connection for each
 //! node, on which a request that waits for a controller or a disk would delay all others.
 
+use std::collections::BTreeMap;
 use std::fmt;
-use std::future::poll_fn;
 use std::io::ErrorKind;
-use std::pin::Pin;
 use std::sync::{Mutex, MutexGuard};
-use std::task::Poll;
 use std::time::Duration;
 
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use kraftig_client::{Connection, ConnectionError, HostPort, Options};
 use kraftig_host::sync::lock;
 use kraftig_server::net::client::ClientOptions;
@@ -172,43 +171,20 @@ impl Stage<'_> {
     }
 }
 
-/// Runs futures concurrently, and returns their results in the same order.
-pub(crate) async fn join_all<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
-    join_until(futures, |_| false).await
-}
-
 /// Runs futures concurrently, and returns the first success, or else all errors in their order.
 pub(super) async fn first_success<T, E>(
     futures: Vec<impl Future<Output = Result<T, E>>>,
 ) -> Result<T, Vec<E>> {
-    let mut errors = Vec::new();
-    for result in join_until(futures, Result::is_ok).await {
+    let mut running = FuturesUnordered::new();
+    for (index, future) in futures.into_iter().enumerate() {
+        running.push(async move { (index, future.await) });
+    }
+    let mut errors = BTreeMap::new();
+    while let Some((index, result)) = running.next().await {
         match result {
             Ok(value) => return Ok(value),
-            Err(error) => errors.push(error),
-        }
+            Err(error) => errors.insert(index, error),
+        };
     }
-    Err(errors)
-}
-
-/// Like [`join_all`], but cancels the other futures as soon as one has a result that `is_enough`.
-async fn join_until<F: Future>(
-    futures: Vec<F>,
-    is_enough: fn(&F::Output) -> bool,
-) -> Vec<F::Output> {
-    let mut futures: Vec<Pin<Box<F>>> = futures.into_iter().map(Box::pin).collect();
-    let mut results: Vec<Option<F::Output>> = futures.iter().map(|_| None).collect();
-    poll_fn(|context| {
-        for (future, result) in futures.iter_mut().zip(&mut results) {
-            if result.is_none()
-                && let Poll::Ready(output) = future.as_mut().poll(context)
-                && is_enough(result.insert(output))
-            {
-                return Poll::Ready(());
-            }
-        }
-        if results.iter().all(Option::is_some) { Poll::Ready(()) } else { Poll::Pending }
-    })
-    .await;
-    results.into_iter().flatten().collect()
+    Err(errors.into_values().collect())
 }

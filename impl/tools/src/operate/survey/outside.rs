@@ -3,10 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::future::join_all;
+
 use super::GroupOffset;
 use super::brokers::Cluster;
 use super::groups::{Candidate, MARKER_LAG};
-use super::nodes::{Stage, join_all};
+use super::nodes::Stage;
 use super::partitions::{self, EARLIEST, Key, LATEST};
 
 /// The first and the end offsets of partitions.
@@ -40,7 +42,7 @@ pub(super) async fn query(
     let all = async |timestamp| {
         let queries =
             shares.iter().map(|share| partitions::offsets(stage, share, timestamp, false));
-        let found = join_all(queries.collect()).await.into_iter().flatten().flatten();
+        let found = join_all(queries).await.into_iter().flatten().flatten();
         found.filter_map(|(key, offset)| Some((key, offset.ok()?))).collect()
     };
     Bounds { starts: all(EARLIEST).await, ends: all(LATEST).await }

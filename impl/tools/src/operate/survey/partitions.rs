@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use kraftig_client::HostPort;
 use kraftig_wire::messages::describe_metadata_response::{PartitionState, TopicState};
 use kraftig_wire::messages::list_offsets_request::{
@@ -16,7 +17,7 @@ use tokio::time::{Instant, sleep};
 
 use super::brokers::Cluster;
 use super::gaps::{Gaps, Subject};
-use super::nodes::{NoResult, Stage, join_all};
+use super::nodes::{NoResult, Stage};
 use super::{Broker, Partition, Reassignment, Topic};
 
 /// The timestamps in a request for the end offset and for the first one.

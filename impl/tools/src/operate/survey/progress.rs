@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::mem;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use kraftig_spec::controller::GROUPS_TOPIC;
 use kraftig_spec::java;
 use kraftig_wire::Str;
@@ -15,7 +16,7 @@ use tokio::time::Instant;
 
 use super::brokers::Cluster;
 use super::groups::{Candidate, Lagging, MARKER_LAG};
-use super::nodes::{NoResult, Stage, join_all};
+use super::nodes::{NoResult, Stage};
 use super::partitions::{self, Key};
 
 /// Since when each group has had lag at its committed offset in a partition.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use futures_util::future::join_all;
 use kraftig_client::HostPort;
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::describe_producers_request::{DescribeProducersRequest, TopicRequest};
@@ -10,7 +11,7 @@ use kraftig_wire::messages::list_transactions_request::ListTransactionsRequest;
 
 use super::HangingTransaction;
 use super::brokers::Cluster;
-use super::nodes::{NoResult, Stage, join_all};
+use super::nodes::{NoResult, Stage};
 use super::partitions::{self, Share};
 
 /// The default of `transaction.max.timeout.ms`.
