@@ -27,6 +27,7 @@ select_inputs() {
             ;;
         'python spec/prove --no-papers ' | 'python spec/prove --planted ') paths=(spec/prove spec/proof) programs=() tools=() ;;
         'python spec/prove --link '*) paths=(spec/prove spec/proof) programs=("$KRAFTIG_CHECK") tools=() ;;
+        'python -m tests.checker.searches ') paths=(docs/reference/searches.md tests/checker/searches.py tests/harness) programs=("$KRAFTIG_CHECK") tools=() ;;
         'model '* | 'quorum_model '* | 'mutants '* | 'known_bug '* | 'exit_codes ') paths=() programs=("$KRAFTIG_CHECK") tools=() ;;
         "$KRAFTIG_SIMULATE "*) paths=() programs=("$KRAFTIG_SIMULATE") tools=() ;;
     esac
@@ -38,7 +39,8 @@ select_sources() {
     local checker=(Cargo.toml Cargo.lock rust-toolchain.toml .ci spec checker refinement/replay impl/allocator impl/formats impl/http impl/wire tests/features)
     programs=()
     case $1 in
-        models | liveness) paths=("${checker[@]}") ;;
+        models) paths=("${checker[@]}" docs/reference/searches.md tests/checker/searches.py tests/harness) ;;
+        liveness) paths=("${checker[@]}") ;;
         simulation | histories | damage | stores | coverage) paths=("${checker[@]}" impl refinement) ;;
         *)
             paths=(.)

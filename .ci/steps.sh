@@ -6,7 +6,7 @@
 
 # shellcheck disable=SC2034 # .ci/run goes through them
 parts=( # each is a function part_NAME
-    gate optimized code libraries compatibility operations packages proofs checker models searches liveness simulation histories damage stores coverage
+    gate optimized code libraries compatibility operations packages proofs checker models liveness simulation histories damage stores coverage
     clients quorum faults directories kafka mixed-4.2 tiering load
 )
 
@@ -291,75 +291,29 @@ part_checker() {
     system_steps slow checker
 }
 
-part_models() {
+part_models() { # a search of up to a million states can be a row of docs/reference/searches.md instead of a step
+    always step 'system packages' setup packages
+    always step 'python packages' python_packages
     checker
+    step 'the listed numbers of states' python -m tests.checker.searches
     local bounds
-    for bounds in '3 2 2' '3 4 0' '4 1 1' '3 2 1 --snapshots' '3 2 0 --in-flight 1' '2 3 0 --in-flight 1' \
-        '2 1 1 --voters 2 --adds 1 --removes 1 --in-flight 1' '2 2 0 --voters 2 --removes 1 --in-flight 1' '2 2 0 --voters 2 --recovers --in-flight 1' \
-        '2 1 0 --voters 2 --adds 1 --removes 1 --wipes 1 --in-flight 1' \
-        '3 1 1 --voters 2 --adds 1 --removes 1' '3 2 0 --voters 3 --removes 1' '3 1 1 --voters 3 --wipes 1' '3 1 1 --upgrade' \
-        '3 2 0 --voters 3 --recovers --wipes 1 --adds 1' '3 2 0 --voters 2 --recovers --adds 1'; do
+    for bounds in '3 2 2' '3 4 0' '3 2 1 --snapshots' '3 2 0 --in-flight 1' '2 3 0 --in-flight 1' \
+        '2 1 1 --voters 2 --adds 1 --removes 1 --in-flight 1' '2 2 0 --voters 2 --removes 1 --in-flight 1' '2 2 0 --voters 2 --recovers --in-flight 1'; do
         # shellcheck disable=SC2086
         step "model quorum ${bounds// --/ }" quorum_model $bounds
     done
-    for bounds in {blank,damaged,lost-vote,restored}' --voters 3' {blank,standalone,other-voters,damaged,lost-vote,restored}' --epochs 2 --values 0' \
-        'none --exact-marks' {blank,damaged,restored}' --values 0 --exact-marks'; do
-        # shellcheck disable=SC2086
-        step "model quorum-accidents, ${bounds// --/ }" model quorum-accidents --accident $bounds
-    done
-    step 'model group, cooperative' model group --protocol cooperative
-    step 'model group, static' model group --protocol eager --static --partitions 1
-    step 'model group, consumer' model group --protocol consumer --generations 4
     step 'model group, late' model group --protocol consumer --generations 3 --late 1
-    step 'model partition, power losses' model partition --faults lossy --with same-boot --no-comparisons
-    step 'model partition, flushes' model partition --faults any --with flushes --no-comparisons
-    step 'model partition, late requests' model partition --epochs 2 --with late-alter --no-comparisons
-    step 'model partition, late fetches' model partition --epochs 2 --with late-fetch --no-comparisons
-    step 'model partition, late answers' model partition --brokers 2 --with late-answers --no-comparisons
-    step 'model partition, reassignments' model partition --with reassignments --no-comparisons
     step 'model partition, logs of 2' model partition --length 2 --no-comparisons
-    step 'model partition, comparisons, min ISR 1' model partition --faults kills --with comparisons --min-insync 1
-    step 'model partition, comparisons, logs of 2' model partition --brokers 2 --faults lossy --with comparisons --length 2
-    step 'model partition, comparisons, long forms' model partition --brokers 2 --faults lossy --with comparisons,restarts,fencing
-    step 'model partition, comparisons, late fetches' model partition --brokers 2 --faults lossy --with comparisons,late-fetch
-    step 'model partition, outdated reports' model partition --brokers 2 --faults lossy --with late-reports,old-reports
-    step 'model partition, comparisons time out' model partition --brokers 2 --faults kills --with comparison-timeout
     step 'partitions lose records without a guarantee' partition_loses
-    step 'model broker, late requests' model broker --brokers 3 --with late
-    step 'model broker, one id twice' model broker --with rival,late,unregister
-    step 'model broker, five' model broker --brokers 5
-    step 'model lifecycle, self-fencing, three faults' model lifecycle --brokers 1 --faults 3 --with self-fencing,contradictions
     step 'model lifecycle, as in real runs, two brokers' model lifecycle --starts 0 --with offline
     step 'model lifecycle, three brokers' model lifecycle --brokers 3 --starts 1
     step 'model lifecycle, five brokers' model lifecycle --brokers 5 --starts 0 --faults 0
-    step 'model client, two elections' model client --elections 2 --crashes 0
-    step 'model client, snapshots' model client --records 0 --elections 3 --with power-loss,snapshots
-    step 'model client, two transactions' model client --records 0 --transactions 2
-    step 'model client, two transactions and snapshots' model client --records 0 --transactions 2 --with snapshots
-    step 'model client, same epoch' model client --records 0 --transactions 2 --elections 0 --with same-epoch,punctual
     step 'unknown clients that reuse sequences break' fails 1 "$KRAFTIG_CHECK" check client --records 0 --transactions 2 --with same-epoch
-    step 'model client, three brokers' model client --brokers 3 --min-insync 2 --transactions 0 --with power-loss
     step 'model sender, longer' model sender --records 5 --faults 4
     step 'model sender, a transaction' model sender --records 5 --faults 4 --transactional
     step 'model share, two waiting members' model share --offsets 1 --faults 1 --with waiting,resignations
     step 'model share, resignations' model share --offsets 2 --members 1 --faults 1 --with resignations
     step 'model share, pruning' model share --offsets 1 --members 1 --with pruning
-    step 'model share-group, two members' model share-group --members 2
-    step 'model share-group, two faults' model share-group --changes 3 --faults 2
-    step 'model share-group, topics' model share-group --with topics
-    step 'model streams-group' model streams-group
-    step 'model streams-group, four changes' model streams-group --changes 4 --faults 0
-    step 'model streams-group, two faults' model streams-group --members 2 --faults 2
-    step 'model streams-group, topics' model streams-group --members 2 --with topics
-    step 'model streams-group, a static member' model streams-group --members 2 --with static,delays
-    step 'model streams-group, compaction' model streams-group --members 2 --with compaction
-}
-
-part_searches() {
-    always step 'system packages' setup packages
-    always step 'python packages' python_packages
-    checker
-    step 'the listed numbers of states' python -m tests.checker.searches
 }
 
 part_liveness() { # and the known bugs of all models

@@ -9,7 +9,7 @@ jobs:
       fail-fast: false
       matrix:
         part: [
-          optimized, code, libraries, compatibility, operations, packages, proofs, checker, models, searches, liveness, simulation,
+          optimized, code, libraries, compatibility, operations, packages, proofs, checker, models, liveness, simulation,
           histories, damage, stores, coverage, clients, quorum, faults, directories, kafka, mixed-4.2, tiering, load,
         ]
     runs-on: ubuntu-latest

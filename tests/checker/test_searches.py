@@ -1,4 +1,4 @@
-"""The smallest searches of docs/reference/searches.md. The part `searches` repeats larger ones."""
+"""The smallest searches of docs/reference/searches.md. The part `models` repeats larger ones."""
 
 from tests.checker.searches import PAGE, listed, repeat, result_of, rewritten
 
