@@ -11,6 +11,6 @@ jobs:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/setup
-      - run: packaging/release target/files
+      - run: packaging/release --unchecked target/files # a new machine does not know which parts have passed
       - uses: actions/upload-artifact@v4
         with: { name: "kraftig-${{ github.ref_name }}", path: target/files, if-no-files-found: error }

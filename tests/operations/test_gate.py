@@ -278,6 +278,41 @@ def test_a_pass_with_other_variables_leaves_a_part_due_but_a_compiler_cache_does
     assert clone.due() == []
 
 
+@pytest.mark.parametrize("part", ["simulation", "histories", "damage", "stores", "coverage", "liveness", "models"])
+def test_a_page_makes_no_simulation_or_search_due(clone, part):
+    clone.set_parts(gate="step one true", **{part: "step two true"})
+    clone.run("--all")
+    clone.write("docs/page.md", "changed")
+    assert clone.due() == ["gate"]
+
+
+def test_the_list_of_searches_makes_the_models_due(clone):
+    clone.set_parts(models="step one true", liveness="step two true")
+    clone.run("--all")
+    clone.write("docs/reference/searches.md", "a new row")
+    assert clone.due() == ["models"]
+
+
+def test_a_release_needs_every_part_or_a_flag(clone):
+    def release(*flags):
+        command = [clone.path / "packaging/release", *flags, clone.path / "target/files"]
+        result = subprocess.run(command, env=clone.environment(), text=True, capture_output=True, timeout=LIMIT_S, check=False)
+        return result.returncode, result.stderr
+
+    clone.set_parts(gate="step one true", models="step two true", faults="step three true")
+    clone.write("packaging/binary", "#!/bin/sh\necho building $2 $3 >&2; exit 7\n").chmod(0o755)
+    shutil.copy(ROOT / "packaging/release", clone.path / "packaging")
+    run("git", "-C", clone.path, "add", ".")
+    run("git", "-C", clone.path, "-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "--no-gpg-sign", "-m", "first")
+    builds = (7, "building --with-checker\n")
+    clone.run("--all", "models")
+    status, message = release()
+    assert (status, "Run 'bash .ci/run --all gate faults'" in message) == (1, True), message
+    assert release("--unchecked") == builds
+    clone.run("--all", "gate", "faults")
+    assert release() == builds
+
+
 def test_list_runs_nothing(clone):
     clone.set_parts(gate="lane() { always step one touch ran; }; beside lane true", other='step_with_kafka two "$KRAFTIG" --help')
     assert clone.run("--list").stdout == "one\ttouch ran\n"

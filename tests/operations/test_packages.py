@@ -123,7 +123,7 @@ class Installed(Packaged):
 @pytest.fixture(scope="module")
 def released(tmp_path_factory):
     folder = tmp_path_factory.mktemp("release")
-    run(ROOT / "packaging" / "release", folder, limit=BUILD_S)
+    run(ROOT / "packaging" / "release", "--unchecked", folder, limit=BUILD_S)
     return folder
 
 
