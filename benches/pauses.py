@@ -1,6 +1,6 @@
 """Measures how long producers with acks=all wait when a node of three fails, on kraftig and on Apache Kafka in one run.
 
-    python -m benches.pauses [--kinds kraftig,kafka] [--faults killed,stopped,frozen,unplugged] [--rounds N] [--json FILE]
+    python -m benches.pauses [--kinds kraftig,kafka] [--faults killed,stopped,frozen,unplugged,stalled] [--rounds N] [--json FILE]
     python -m benches.pauses --kinds kraftig --faults frozen --fast-failover --producers librdkafka,java,kraftig --rounds 20 --max-pause 2
     python -m benches.pauses --kinds kraftig --fast-failover --busy-minutes 20
 
@@ -12,6 +12,7 @@ the metadata quorum, then the active controller.
     stopped     SIGTERM
     frozen      SIGSTOP: connections are accepted by the kernel, and nothing responds
     unplugged   its network device is down: packets are lost without a reset
+    stalled     the file system with its logs and its metadata is frozen for 60 s, and the process runs
 
 A figure is the longest time between two acknowledgements, in seconds: of the partition that the node led, and the longer one of the two
 others. With several rounds it is the median. A writer gives up on a request after 0.3 s and sends the record again to the leader that the
@@ -25,7 +26,7 @@ With --busy-minutes, no node fails. Processes that only compute compete with the
 second. The exit status is 1 if a controller fences a broker, if a record fails, or if the cores were idle for more than 5% of the time.
 
 Kafka's nodes and producer need Java and Maven. With the fault `unplugged`, each node runs in a network namespace of its own, which needs
-root and the Debian packages iproute2 and nftables.
+root and the Debian packages iproute2 and nftables. With `stalled`, each has an image of ext4 as its disk, which needs root too.
 """
 
 import argparse
@@ -37,7 +38,7 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from pathlib import Path
 
 from benches.measuring import KAFKA_JVM, LETTERS, Result
@@ -52,13 +53,17 @@ from tests.harness.programs import KRAFTIG
 from tests.harness.node_client import Client, produce_fields
 from tests.harness.records import batch
 from tests.harness.waiting import LIMIT_S, until
+from tests.operations.failures.freezable_disk import FreezableDisk
 
-FAULTS = {"killed": "killed (`SIGKILL`)", "stopped": "stopped (`SIGTERM`)", "frozen": "frozen (`SIGSTOP`)", "unplugged": "network lost"}
+STALL_S = 60
+FAULTS = {"killed": "killed (`SIGKILL`)", "stopped": "stopped (`SIGTERM`)", "frozen": "frozen (`SIGSTOP`)", "unplugged": "network lost",
+          "stalled": f"disk stalled for {STALL_S} s"}
 COLUMNS = {"led_s": "partition that it led", "other_s": "other partitions"}
 THREE_REPLICAS: dict = {"default_replication_factor": 3, "min_insync_replicas": 2, "offsets_topic_replication_factor": 3}
 REQUEST_S = 0.3
 STEADY_ACKS = 100  # before a fault, and after it
 MAX_IDLE_SHARE = 0.05
+DISK_MIB = 2048
 
 
 class Writer(threading.Thread):
@@ -102,8 +107,32 @@ class Writer(threading.Thread):
         return len(self.acknowledged_s) >= STEADY_ACKS and self.acknowledged_s[-STEADY_ACKS] > since_s
 
 
-def inject(cluster: Cluster, node: Member, fault: str) -> None:
-    {"killed": node.kill, "stopped": node.terminate, "frozen": node.pause, "unplugged": lambda: cluster.links.plug(node.node_id, False)}[fault]()
+class Nodes(Cluster):
+    """A cluster whose disks can be made to stall."""
+
+    disks: dict[int, FreezableDisk]
+
+    def mount_disks(self) -> None:
+        self.disks = {id: FreezableDisk(self.base / f"disk-{id}", DISK_MIB) for id in self.nodes}
+        for id, node in self.nodes.items():
+            node.dirs = [self.disks[id].path / "data"]
+            node.configure(log_dirs=node.dirs[0])
+
+    def stall(self, node: Member) -> None:
+        with scope():  # its end thaws the disk
+            self.disks[node.node_id].freeze()
+            time.sleep(STALL_S)
+
+
+def inject(cluster: Nodes, node: Member, fault: str) -> None:
+    """Returns at once, except for a stall: Kafka does not fail over from one, so it has a fixed duration."""
+    {"killed": node.kill, "stopped": node.terminate, "frozen": node.pause, "unplugged": lambda: cluster.links.plug(node.node_id, False),
+     "stalled": lambda: cluster.stall(node)}[fault]()
+
+
+def await_removal(cluster: Cluster, node: Member, fault: str, topics: Collection[str]) -> None:
+    if fault != "stalled":
+        until("the node is out of every ISR", lambda: all(node.node_id not in in_sync(cluster, node, topic) for topic in topics))
 
 
 def recover(cluster: Cluster, node: Member, fault: str) -> None:
@@ -115,7 +144,7 @@ def recover(cluster: Cluster, node: Member, fault: str) -> None:
         node.start()
 
 
-def pause(cluster: Cluster, fault: str, is_controller: bool, round_: int) -> tuple[float, float]:
+def pause(cluster: Nodes, fault: str, is_controller: bool, round_: int) -> tuple[float, float]:
     """Returns the pause of the partition that the failed node led, and the longer one of the others."""
     leader, _ = cluster.leader()
     node = next(node for node in cluster.nodes.values() if (node is leader) == is_controller)
@@ -131,7 +160,7 @@ def pause(cluster: Cluster, fault: str, is_controller: bool, round_: int) -> tup
     inject(cluster, node, fault)
     until("all partitions accept records again", lambda: all(writer.is_steady(failed_s) for writer in writers.values()))
     # A partition may accept a few records before it misses the failed follower.
-    until("the node is out of every ISR", lambda: all(node.node_id not in in_sync(cluster, node, topic) for topic in topics.values()))
+    await_removal(cluster, node, fault, topics.values())
     removed_s = time.monotonic()
     until("all partitions accept records again", lambda: all(writer.is_steady(removed_s) for writer in writers.values()))
     pauses = {id: writer.longest_pause_s(failed_s) for id, writer in writers.items()}
@@ -168,7 +197,7 @@ def start_producer(cluster: Cluster, library: Library, topic: str, leaders: list
     return deliveries
 
 
-def producer_pauses(cluster: Cluster, libraries: list[Library], fault: str, is_controller: bool, is_fast: bool) -> dict[tuple[str, int], float]:
+def producer_pauses(cluster: Nodes, libraries: list[Library], fault: str, is_controller: bool, is_fast: bool) -> dict[tuple[str, int], float]:
     """Returns the pause of each producer, by its library and its number of leaders."""
     controller, epoch = cluster.leader()
     node = controller if is_controller else random.choice([node for node in cluster.brokers.values() if node is not controller])
@@ -188,9 +217,9 @@ def producer_pauses(cluster: Cluster, libraries: list[Library], fault: str, is_c
         failed_s = time.monotonic()
         inject(cluster, node, fault)
         await_steady()
-        if is_controller:
+        if is_controller and fault != "stalled":
             cluster.leader(after=epoch)
-        until("the node is out of every ISR", lambda: all(node.node_id not in in_sync(cluster, node, topic) for topic in topics))
+        await_removal(cluster, node, fault, topics)
         await_steady()
         recover(cluster, node, fault)
         cluster.in_sync(*topics)
@@ -198,12 +227,15 @@ def producer_pauses(cluster: Cluster, libraries: list[Library], fault: str, is_c
         return {key: producer.longest_pause_s(failed_s) for key, producer in producers.items()}
 
 
-def new_cluster(kind: str, args: argparse.Namespace) -> Cluster:
+def new_cluster(kind: str, args: argparse.Namespace) -> Nodes:
     nodes = LETTERS[kind] * 3
     roles = {"controllers": nodes, "brokers": nodes} if args.separate else {"combined": nodes}
     links = namespaces.Links if "unplugged" in args.faults and not args.busy_minutes else None
     settings: dict = roles | THREE_REPLICAS | (read_example("node") if args.fast_failover else {})
-    return Cluster(temp_dir(), links=links, **settings)
+    cluster = Nodes(temp_dir(), links=links, **settings)
+    if "stalled" in args.faults and not args.busy_minutes:
+        cluster.mount_disks()
+    return cluster
 
 
 def measure(kind: str, args: argparse.Namespace) -> Iterator[Result]:
