@@ -122,7 +122,7 @@ def test_one_node(tmp_path):
 def test_clean(temporary, nodes):
     text, report = verify_clean("--nodes", nodes, seconds=120)
     assert len(text.splitlines()) <= MAX_LINES
-    assert nodes == 1 or "one has a failover with a value; one has a late message, with 3 voters" in text
+    assert nodes == 1 or "one has a record and a change of the leader; one has a late message, with 3 voters" in text
     assert nodes == 1 or re.search(r"[123] freezes?, \d+ truncations?", text)
     assert results(report) >= REQUIRED
     complete = "\n".join(row.get("command", "") for row in report["rows"] if row["result"] == "complete")

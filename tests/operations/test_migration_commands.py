@@ -40,7 +40,7 @@ def test_a_running_node_and_its_files_are_ready(node):
         client.create_topic("single")
     until("the topic exists", lambda: "single" in run(KRAFTIG, "topics", "-b", node.bootstrap, "--list").stdout)
     output = run(KRAFTIG, "migration", "check", "-b", node.bootstrap, "--config", node.file).stdout
-    has(output, "files of node 1", "feature levels", "keys of broker 1", "0 groups", "keys of 1 topic", "NOTE  topic single", "three voters", "Ready")
+    has(output, "files of node 1", "feature levels", "settings of broker 1", "0 groups", "settings of 1 topic", "NOTE  topic single", "three voters", "Ready")
     assert "not visible to clients" not in output
     has(run(KRAFTIG, "migration", "check", "-b", node.bootstrap).stdout, "not visible to clients")
 

@@ -77,7 +77,7 @@ pub(crate) fn select(
     }
     Err(match credentials {
         Credentials::Only(_) => "rsm.config.storage.aws.credentials.provider.class names a source \
-            that has no credentials. Provide them there, or remove that key"
+            that has no credentials. Provide them there, or remove that setting"
             .to_owned(),
         _ => format!("there are no credentials. {REMEDY}"),
     })

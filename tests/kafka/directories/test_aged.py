@@ -254,7 +254,7 @@ def test_restored_metadata(aged, step, subtests, server, tmp_path):
     take_over_and_return(step, node, server, aged.killed._replace(topics=want), aged.limits_s, after_kafka=only_the_known_false_alarm)
     step("partitions that are missing in the metadata are preserved", eq, sorted(files.logs(node, "late-*")), sorted(unknown), "logs")
     with subtests.test("no false alarm after Kafka"):
-        pytest.xfail("a single batch whose leader epoch Kafka has forgotten is a hole: docs/reference/exceptions.md#availability")
+        pytest.xfail("a single batch whose leader epoch Kafka has forgotten is a hole: docs/reference/exceptions.md#false-alarms")
 
 
 def only_the_known_false_alarm(step, node, server):

@@ -96,11 +96,11 @@ class Operator:
                 return result.returncode != 3 and result
             result = until("the check is complete", completed)
             eq(result.returncode, 0, f"status of the check ({result.stdout}{result.stderr})")
-            has(result.stdout, f"files of node {node.node_id}", "keys of controller 1", "keys of broker 6", "keys of 8 topics", "Ready")
+            has(result.stdout, f"files of node {node.node_id}", "settings of controller 1", "settings of broker 6", "settings of 8 topics", "Ready")
         print(result.stdout)
         result = self.shell(command("kraftig migration check"), node, "app", ok=False)
         eq(result.returncode, 3, f"status of a check without permissions ({result.stdout})")
-        has(result.stdout, "This user may not see its keys", "This user may not see all topics and groups")
+        has(result.stdout, "This user may not see its settings", "This user may not see all topics and groups")
 
     def replace_all(self, kind):
         """Replaces the controllers, then the brokers. A transaction stays open meanwhile."""

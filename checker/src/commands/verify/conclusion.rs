@@ -20,7 +20,7 @@ fn searched(rows: &[Row]) -> String {
     if quorum()
         .any(|it| bound(it, "nodes") > 1 && bound(it, "epochs") > 1 && bound(it, "values") > 0)
     {
-        parts.push("one has a failover with a value".to_owned());
+        parts.push("one has a record and a change of the leader".to_owned());
     }
     let late = quorum().filter(|it| bound(it, "inFlight") > 0);
     let largest = late.map(|it| ["nodes", "epochs", "values"].map(|name| bound(it, name))).max();

@@ -36,7 +36,7 @@ impl<'a> Content<'a> {
         }
         if certificates.is_some() && location.is_some() {
             let rule = format!("{} is not allowed with {}", keys.location, keys.certificates);
-            return Err(settings.error(keys.location, rule, "Remove one of the two keys."));
+            return Err(settings.error(keys.location, rule, "Remove one of the two settings."));
         }
         if value(settings, keys.password).is_some() {
             if certificates.or(location).is_none() {

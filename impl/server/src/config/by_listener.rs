@@ -74,7 +74,7 @@ fn warning<'a>(key: &str, own: &'a str, protocol: SecurityProtocol) -> Option<St
         return Some(match names.into_iter().flatten().find_map(near) {
             Some((name, near)) => {
                 let listener = key.strip_suffix(name).unwrap_or_default();
-                format!("Ignoring the unknown key {key}: did you mean {listener}{near}?")
+                format!("Ignoring the unknown setting {key}: did you mean {listener}{near}?")
             }
             None => format!("Ignoring {key}, which Kafka 4.4 does not have"),
         });

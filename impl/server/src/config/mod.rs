@@ -267,7 +267,7 @@ fn warn_of_no_effect(config: &Config, warnings: &mut Vec<String>) {
     let of_plugins = keys.filter(|key| is_of_plugin(key) && !is_used(key));
     let names: Vec<&str> = changed.map(|key| key.name).chain(of_plugins).collect();
     if !names.is_empty() {
-        warnings.push(format!("These keys have no effect on this node: {}", names.join(", ")));
+        warnings.push(format!("These settings have no effect on this node: {}", names.join(", ")));
     }
 }
 

@@ -80,7 +80,9 @@ impl Unknown {
             if let Some(instead) = removed::replacement(key) {
                 found.typos.push(format!("Ignoring {key}, which Kafka has removed. Use {instead}"));
             } else if let Some(meant) = meant(key) {
-                found.typos.push(format!("Ignoring the unknown key {key}: did you mean {meant}?"));
+                found
+                    .typos
+                    .push(format!("Ignoring the unknown setting {key}: did you mean {meant}?"));
             } else {
                 found.others.push(key.clone());
             }
@@ -94,7 +96,7 @@ impl Unknown {
         let mut warnings = self.typos.clone();
         if !self.others.is_empty() {
             let keys = self.others.join(", ");
-            warnings.push(format!("Ignoring keys that Kafka 4.4 does not have: {keys}"));
+            warnings.push(format!("Ignoring settings that Kafka 4.4 does not have: {keys}"));
         }
         warnings
     }

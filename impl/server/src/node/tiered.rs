@@ -40,7 +40,7 @@ pub(super) fn open_store(
     match (stores, place) {
         (Some(stores), _) => stores.open(place).map(Some).map_err(|error| {
             let rule = format!("The store cannot be opened: {error}.");
-            refused(rule, "Correct this key, or those that begin with rsm.config.storage.")
+            refused(rule, "Correct this setting, or those that begin with rsm.config.storage.")
         }),
         (None, Place::Directory(root)) => Ok(Some(directory(root.clone()))),
         (None, Place::S3(_)) => Err(refused(
@@ -102,7 +102,7 @@ pub fn check_tiered_topics(config: &Config, image: &Image) -> Result<(), ConfigE
         ),
         way_out: format!(
             "Set {URL} to the store of the other brokers, or set \
-             remote.log.storage.system.enable=true and the keys of Kafka's plugin (rsm.config.*)."
+             remote.log.storage.system.enable=true and the settings of Kafka's plugin (rsm.config.*)."
         ),
     })
 }

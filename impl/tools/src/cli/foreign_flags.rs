@@ -12,7 +12,7 @@ const OF_BOTH: [Advice; 7] = [
     (
         "-X -F --config --profile --command-property --producer-property --consumer-property \
          --producer.config --consumer.config --user --password --sasl-mechanism --tls-enabled",
-        "Put the client's settings into a file, with the keys of Java's client, and use -c FILE.",
+        "Put the settings into a file, with the names that Java's client has, and use -c FILE.",
     ),
     ("-J", "Use --json."),
     ("-q -u -v --verbose", "Omit it."),

@@ -8,7 +8,7 @@ pub(in crate::group) struct Replaced {
     at: TopicPartition,
     previous: Option<Committed>,
     /// Whether a transaction may have replaced `previous` in the committed part of the log. The
-    /// change discards the pending offset, so the group no longer shows that.
+    /// group no longer shows that if the change has discarded a pending offset, or deleted the group.
     is_unstable: bool,
 }
 

@@ -230,7 +230,7 @@ impl List {
             tracing::warn!(
                 "The revocation list of {issuer} in {source} {cause}. Without a current one, the \
                  certificates of this CA are rejected. Write a current list into the file, then \
-                 set the key again for each listener, or restart"
+                 set ssl.crl.location again for each listener, or restart"
             );
         }
     }

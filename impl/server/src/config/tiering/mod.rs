@@ -92,7 +92,7 @@ impl TieringConfig {
         let is_enabled = values.boolean(ENABLE);
         if !is_enabled && values.is_set(URL) {
             let rule = format!("{URL} enables tiered storage, but {ENABLE} disables it.");
-            return Err(error(values, ENABLE, rule, "Remove one of the two keys."));
+            return Err(error(values, ENABLE, rule, "Remove one of the two settings."));
         }
         if !is_enabled || !config.roles.broker {
             return Ok(None);
@@ -179,7 +179,7 @@ fn check_plugins(values: &Values) -> Result<(), ConfigError> {
     for (key, default) in [(PLUGIN_PREFIX, "rsm.config."), (METADATA_PREFIX, "rlmm.config.")] {
         if !is_default(key) {
             let rule = format!("Unsupported value for configuration {key}: It must be {default}");
-            let way_out = format!("Remove {key}, and write {default} before the keys that it had.");
+            let way_out = format!("Remove {key}, and begin those settings with {default} instead.");
             return Err(error(values, key, rule, way_out));
         }
     }

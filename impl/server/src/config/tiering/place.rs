@@ -77,7 +77,12 @@ fn location(values: &Values) -> Result<(Location, String), ConfigError> {
     let Some(url) = values.text(URL) else {
         return of_plugin.map(|location| (location, prefix.to_owned())).ok_or_else(|| {
             let way_out = format!("Set {URL} to s3://BUCKET/PREFIX or file:///DIRECTORY.");
-            error(values, ENABLE, "Tiered storage is enabled, but no key names its store.", way_out)
+            error(
+                values,
+                ENABLE,
+                "Tiered storage is enabled, but no setting names its store.",
+                way_out,
+            )
         });
     };
     let (location, in_url) = parse_url(url).ok_or_else(|| invalid_url(url))?;
@@ -86,7 +91,7 @@ fn location(values: &Values) -> Result<(Location, String), ConfigError> {
     let is_other_prefix = has_prefix && !in_url.is_empty() && in_url != prefix;
     if is_other_prefix || of_plugin.is_some_and(|other| other != location) {
         let rule = format!("{URL} names another place than rsm.config.storage.* and {PREFIX}.");
-        return Err(error(values, URL, rule, format!("Remove {URL}, or these keys.")));
+        return Err(error(values, URL, rule, format!("Remove {URL}, or these settings.")));
     }
     Ok((location, if in_url.is_empty() { prefix.to_owned() } else { in_url }))
 }

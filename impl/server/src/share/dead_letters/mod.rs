@@ -298,7 +298,7 @@ impl DeadLetters {
             tracing::warn!(
                 "Share group {group} has errors.deadletterqueue.topic.name, but no dead letters \
                  are written at this share.version. Run `kraftig features upgrade --feature \
-                 share.version=2`, or delete the key"
+                 share.version=2`, or delete the setting"
             );
         }
     }

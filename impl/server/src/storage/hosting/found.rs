@@ -321,7 +321,7 @@ fn set_aside(
             Err(_) => true,
         };
         for (index, found) in replicas.extract_if(.., |_, found| !keeps_name(found)) {
-            let is_spare = found.is_spare();
+            let (is_spare, has_id) = (found.is_spare(), found.topic_id().is_some());
             let aside = match found.log {
                 Ok(mut log) => {
                     let stored = strays::store_offsets(&mut log, found.high_watermark, found.gap);
@@ -341,6 +341,10 @@ fn set_aside(
                 Ok(path) if is_spare => tracing::warn!(
                     "{topic}-{index}: {}. Renamed this one to {}",
                     Unusable::SpareDuplicate,
+                    path.display()
+                ),
+                Ok(path) if !has_id => tracing::warn!(
+                    "{topic}-{index} has no topic id in partition.metadata. Renamed its directory to {}",
                     path.display()
                 ),
                 Ok(path) => tracing::warn!(

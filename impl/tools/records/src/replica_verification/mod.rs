@@ -84,7 +84,7 @@ pub struct ReplicaVerification {
     #[arg(long, value_name = "BYTES", default_value_t = 256 << 20, value_parser = value_parser!(u64).range(65_536..), requires = "once")]
     max_memory_bytes: u64,
     /// With --once: time in which an in-sync replica has to catch up with the others. A broker has
-    /// the same time to respond, but at least 2 s
+    /// the same time to respond, but at least 6 s
     #[arg(long, value_name = "MS", default_value_t = 30_000, requires = "once")]
     timeout_ms: u64,
     /// With --once: print JSON

@@ -135,7 +135,7 @@ impl Check<'_> {
 
     async fn broker_keys(&mut self, subject: &str, id: i32, at: &HostPort) {
         if let Err(why) = self.node_keys(subject, id, at).await {
-            self.report.no_result(subject, "its keys", &why, "DescribeConfigs on the cluster");
+            self.report.no_result(subject, "its settings", &why, "DescribeConfigs on the cluster");
         }
     }
 
@@ -156,7 +156,7 @@ impl Check<'_> {
                 rules::warnings(self.report, subject, &all.warnings);
             }
         }
-        self.report.checked(format!("the keys of {subject}"));
+        self.report.checked(format!("the settings of {subject}"));
         Ok(())
     }
 
@@ -214,7 +214,7 @@ impl Check<'_> {
             };
             // Clients often cannot reach a controller. Its files have the same keys.
             if let Some(why) = result.err().filter(|_| !self.local.contains(&id)) {
-                let text = format!("No response with its keys: the node {why}.");
+                let text = format!("No response with its settings: the node {why}.");
                 let advice = "Check on its machine, and add: --config FILE";
                 // A run on one node's machine is one of several, which check the others.
                 let kind = if self.local.is_empty() { Kind::Unchecked } else { Kind::Note };
@@ -245,7 +245,12 @@ impl Check<'_> {
             match entries.map(|entries| set_keys(entries, ConfigSource::Group)) {
                 Ok(keys) => rules::group_keys(self.report, subject, &keys),
                 Err(why) => {
-                    self.report.no_result(subject, "its keys", &why, "DescribeConfigs on groups");
+                    self.report.no_result(
+                        subject,
+                        "its settings",
+                        &why,
+                        "DescribeConfigs on groups",
+                    );
                 }
             }
         }
@@ -273,7 +278,12 @@ impl Check<'_> {
                 // It has just been deleted.
                 Err(NoResult::Response(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)) => continue,
                 Err(why) => {
-                    self.report.no_result(subject, "its keys", &why, "DescribeConfigs on topics");
+                    self.report.no_result(
+                        subject,
+                        "its settings",
+                        &why,
+                        "DescribeConfigs on topics",
+                    );
                     continue;
                 }
             };
@@ -288,7 +298,7 @@ impl Check<'_> {
             rules::topic_keys(self.report, subject, &set_keys(entries, ConfigSource::DynamicTopic));
             checked += 1;
         }
-        self.report.checked(format!("the keys of {}", count(checked, "topic")));
+        self.report.checked(format!("the settings of {}", count(checked, "topic")));
     }
 
     /// Returns the configuration of each resource.

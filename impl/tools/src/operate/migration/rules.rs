@@ -114,7 +114,8 @@ pub(super) fn node_keys(
 pub(super) fn warnings(report: &mut Report, subject: &str, warnings: &[String]) {
     for warning in warnings {
         if warning.contains(IGNORED_MECHANISM) {
-            let advice = "Move its clients to a supported mechanism, and remove it from the key.";
+            let advice =
+                "Move its clients to a supported mechanism, and remove it from the setting.";
             report.add(Kind::Obstacle, subject, warning, advice);
         } else {
             let advice =
@@ -127,8 +128,8 @@ pub(super) fn warnings(report: &mut Report, subject: &str, warnings: &[String]) 
 /// Checks the configuration with the dynamic keys against that of the file alone.
 pub(super) fn dynamic_listeners(report: &mut Report, subject: &str, file: &Config, all: &Config) {
     if file.listeners != all.listeners {
-        let text = "Dynamic keys change the listeners. kraftig uses only those of the file.";
-        report.add(Kind::Obstacle, subject, text, "Write these keys into the node's file.");
+        let text = "Dynamic settings change the listeners. kraftig uses only those of the file.";
+        report.add(Kind::Obstacle, subject, text, "Write these settings into the node's file.");
     }
 }
 

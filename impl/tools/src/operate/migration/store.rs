@@ -22,9 +22,9 @@ use crate::operate::survey::{Cluster, NoResult};
 
 const AS_THE_NODE: &str =
     "Run this where the node will run: as its user, with its mounts and its variables AWS_*.";
-const CORRECT_ACCESS: &str = "Correct the keys of the store, or the permissions in it.";
+const CORRECT_ACCESS: &str = "Correct the settings of the store, or the permissions in it.";
 const CORRECT_PLACE: &str = "All brokers need the same bucket or directory, and the prefix of the \
-                             uploads. Correct the keys, or copy the objects there.";
+                             uploads. Correct the settings, or copy the objects there.";
 const ASK_CLUSTER: &str = "Add --bootstrap-server, with a user that has Read on \
                            __remote_log_metadata, while that topic has all its leaders.";
 

@@ -87,7 +87,7 @@ impl Stores {
     pub(crate) fn warn(&self, out: &Output) {
         if !self.lacking.is_empty() {
             out.warn(format!(
-                "Warning: {} {} no replicas of tiered topics, because the store there is missing, unreachable or not that of the others. Correct kraftig.remote.storage.url or the keys of Kafka's plugin, and restart.",
+                "Warning: {} {} no replicas of tiered topics, because the store there is missing, unreachable or not that of the others. Correct kraftig.remote.storage.url or the settings of Kafka's plugin, and restart.",
                 subject("Broker", &self.lacking),
                 choose(self.lacking.len(), "gets", "get"),
             ));

@@ -241,7 +241,7 @@ async fn read(
                 let Some(config) = own.find(|it| it.name == key) else { continue };
                 let Some(text) = &config.value else {
                     return fail(format!(
-                        "Broker {} hides its {key}, so that cannot be restored. Delete the key first.",
+                        "Broker {} hides its {key}, so that cannot be restored. Delete the setting first.",
                         result.resource_name
                     ));
                 };

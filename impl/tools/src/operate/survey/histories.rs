@@ -21,7 +21,7 @@ pub(super) fn of_controllers(quorum: &Quorum, commands: &Commands<'_>) -> Vec<Fi
         let (kind, remedy) = match trouble {
             TroubleKind::Contradicted => (
                 Kind::ControllerContradicted,
-                format!("Decide which is right, stop the nodes with the other, and run {RESET}"),
+                format!("The right one is usually that of the nodes whose disks did not change. Stop the others, and run {RESET}"),
             ),
             TroubleKind::Strangers => (
                 Kind::ControllerStrangers,

@@ -129,7 +129,7 @@ impl Settings<'_> {
         }
         match self.overrides.iter().find(|(key, _)| RESERVED_KEYS.contains(key)) {
             Some((key, _)) => fail(format!(
-                "--override {key}: kraftig dev sets this key for each node of a cluster. Remove the flag."
+                "--override {key}: kraftig dev sets it for each node of a cluster. Remove the flag."
             )),
             None => Ok(()),
         }

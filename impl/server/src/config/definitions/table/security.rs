@@ -26,7 +26,7 @@ const ASSERTIONS: Effect = NoEffect("This node does not request OAuth tokens wit
 #[rustfmt::skip]
 pub(super) static AUTHORIZATION: Section = Section {
     title: "Authorization",
-    introduction: "Two more keys belong to the authorizer: `super.users` contains principals that may perform all operations, separated \
+    introduction: "Two more settings belong to the authorizer: `super.users` contains principals that may perform all operations, separated \
         by semicolons (`User:admin;User:CN=node1,O=Example`). Brokers and controllers need that, too. \
         `allow.everyone.if.no.acl.found=true` allows all operations on resources without ACLs.",
     keys: &[

@@ -6,6 +6,8 @@ use super::super::trouble::{ACCIDENTS_PAGE, TroubleKind};
 use super::{Answer, Controller};
 use crate::common::words::list;
 
+const KEEP_ONE_HISTORY: &str = "Only one history can stay. The right one is usually that of the nodes whose disks and lists of voters did not change. Stop the other nodes, correct their configuration, and run `kraftig quorum reset --config FILE --fetch-again` for each.";
+
 impl Answer {
     fn has(&self, kind: TroubleKind) -> bool {
         self.trouble.as_ref().is_some_and(|trouble| trouble.kind == kind)
@@ -52,7 +54,7 @@ pub(super) fn no_majority(
     }
     let waits = "Such a voter does not lead, and votes only for a node that has what it has lost. If it does not know what that is, it first waits for all other voters.";
     let advice = if present.iter().any(|(_, it)| it.is_apart()) {
-        "Decide which history is right. Stop the nodes with the other one, correct their configuration, and run `kraftig quorum reset --config FILE --fetch-again` for each.".to_owned()
+        KEEP_ONE_HISTORY.to_owned()
     } else if present.len() < voters {
         format!(
             "{waits} Start the missing voters. If they are gone for good, `kraftig quorum reset --config FILE --accept-loss` or `kraftig quorum recover` continues without them, and may lose records."
@@ -109,7 +111,7 @@ pub(super) fn rival_leaders(controllers: &[Controller], cluster_id: &str) -> Opt
         format!("{} leads epoch {epoch} of the voters [{}]", place(leader), ids.join(","))
     };
     Some(format!(
-        "Cluster {cluster_id} has {} leaders with different histories of metadata: {}. Decide which history is right. Stop the nodes with another one, correct their configuration, and run `kraftig quorum reset --config FILE --fetch-again` for each. See {ACCIDENTS_PAGE}.",
+        "Cluster {cluster_id} has {} leaders with different histories of metadata: {}. {KEEP_ONE_HISTORY} See {ACCIDENTS_PAGE}.",
         leaders.len(),
         leaders.iter().map(describe).collect::<Vec<_>>().join(", ")
     ))

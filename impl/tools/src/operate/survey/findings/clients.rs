@@ -44,7 +44,7 @@ pub(super) fn findings(survey: &Survey, limits: Limits, commands: &Commands<'_>)
         ),
         note(
             Kind::GroupLagIncomplete,
-            "no offset in partitions with records, so the lag lacks them",
+            "no offset in some partitions, so their records do not count as lag",
             |group| group.lag.is_some() && group.partitions_without_offset > 0,
         ),
     ];
