@@ -49,14 +49,14 @@ class Block(NamedTuple):
 
 
 def sections(page: str) -> dict[str, list[Block]]:
-    """Returns the indented blocks below each heading that has any."""
+    """Returns the indented blocks below each heading that has any. Text before the first block of a section is no output of a command."""
     found: dict[str, list[Block]] = {}
     title = ""
     for heading, language, fenced, indented in re.findall(r"^## (.*)|^```(\w*)\n((?s:.*?))^```|((?:^    .*\n)+)", (ROOT / page).read_text(), re.M):
         title = heading or title
         if indented:
             found.setdefault(title, []).append(Block(textwrap.dedent(indented)))
-        elif language == "text":
+        elif language == "text" and title in found:
             found[title][-1] = found[title][-1]._replace(shown=fenced)
     return found
 
