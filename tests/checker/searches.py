@@ -12,6 +12,7 @@ from typing import NamedTuple
 from tests.harness.programs import KRAFTIG_CHECK, ROOT, run
 
 PAGE = ROOT / "docs" / "reference" / "searches.md"
+MAX_CHECKED_STATES = 1_000_000
 ROW = re.compile(r"^\| `((?:check|live) [^`]+)` \|([^|]*)\|([^|]*)\|([^|]*)\|$", re.MULTILINE)
 
 
@@ -58,10 +59,19 @@ def rewritten(page: str, result: Search) -> str:
     return ROW.sub(lambda row: str(result) if row[1] == result.command else row[0], page)
 
 
+def why_not_rewritten(row: Search, result: Search) -> str | None:
+    """An update must not remove a check."""
+    if row.verdict == "clean" and result.verdict != "clean":
+        return "the search was clean. Fix the fault"
+    if row.states and row.size <= MAX_CHECKED_STATES < result.size:
+        return "CI would no longer repeat the search. Make it a step of the part `models`, and edit the row yourself"
+    return None
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m tests.checker.searches", description=__doc__)
     parser.add_argument("models", nargs="*", metavar="MODEL", help="default: all")
-    parser.add_argument("--max-states", type=int, default=1_000_000, metavar="N", help="leave out larger searches; default: %(default)s")
+    parser.add_argument("--max-states", type=int, default=MAX_CHECKED_STATES, metavar="N", help="leave out larger searches; default: %(default)s")
     parser.add_argument("--update", action="store_true", help="write the results to the page")
     args = parser.parse_args()
     searches = [it for it in listed(PAGE.read_text()) if it.size <= args.max_states and (not args.models or it.command.split()[1] in args.models)]
@@ -71,10 +81,15 @@ def main() -> None:
     failed = 0
     for search, result in zip(searches, repeat(searches)):
         print(result if result == search else f"{result} DIFFERS from {search}", flush=True)
-        if result != search and args.update:
-            PAGE.write_text(rewritten(PAGE.read_text(), result))
-        elif result != search:
+        if result == search:
+            continue
+        if not args.update:
             failed += 1
+        elif reason := why_not_rewritten(search, result):
+            print(f"not written, because {reason}")
+            failed += 1
+        else:
+            PAGE.write_text(rewritten(PAGE.read_text(), result))
     print(f"{len(searches) - failed} passed, {failed} failed")
     sys.exit(1 if failed else 0)
 
