@@ -30,6 +30,7 @@ root and the Debian packages iproute2 and nftables. With `stalled`, each has an 
 """
 
 import argparse
+import itertools
 import json
 import os
 import random
@@ -227,21 +228,26 @@ def producer_pauses(cluster: Nodes, libraries: list[Library], fault: str, is_con
         return {key: producer.longest_pause_s(failed_s) for key, producer in producers.items()}
 
 
-def new_cluster(kind: str, args: argparse.Namespace) -> Nodes:
+def new_cluster(kind: str, args: argparse.Namespace, faults: Collection[str] = ()) -> Nodes:
     nodes = LETTERS[kind] * 3
     roles = {"controllers": nodes, "brokers": nodes} if args.separate else {"combined": nodes}
-    links = namespaces.Links if "unplugged" in args.faults and not args.busy_minutes else None
+    links = namespaces.Links if "unplugged" in faults else None
     settings: dict = roles | THREE_REPLICAS | (read_example("node") if args.fast_failover else {})
     cluster = Nodes(temp_dir(), links=links, **settings)
-    if "stalled" in args.faults and not args.busy_minutes:
+    if "stalled" in faults:
         cluster.mount_disks()
     return cluster
 
 
+def groups(faults: list[str]) -> list[list[str]]:
+    """Returns the faults of each cluster. The disks for a stall flush more slowly, which must not affect the other figures."""
+    return [group for is_stall in (False, True) if (group := [fault for fault in faults if (fault == "stalled") == is_stall])]
+
+
 def measure(kind: str, args: argparse.Namespace) -> Iterator[Result]:
-    with new_cluster(kind, args) as cluster:
-        for fault in args.faults:
-            for is_controller in (False, True):
+    for faults in groups(args.faults):
+        with new_cluster(kind, args, faults) as cluster:
+            for fault, is_controller in itertools.product(faults, (False, True)):
                 pauses = [pause(cluster, fault, is_controller, round_) for round_ in range(args.rounds)]
                 led_s, other_s = (round(statistics.median(column), 2) for column in zip(*pauses))
                 yield {"kind": kind, "fault": fault, "is_controller": is_controller, "led_s": led_s, "other_s": other_s}
@@ -249,9 +255,9 @@ def measure(kind: str, args: argparse.Namespace) -> Iterator[Result]:
 
 def measure_producers(kind: str, args: argparse.Namespace) -> Iterator[Result]:
     libraries = [LIBRARIES[name]() for name in args.producers]
-    with new_cluster(kind, args) as cluster:
-        for fault in args.faults:
-            for is_controller in (False, True):
+    for faults in groups(args.faults):
+        with new_cluster(kind, args, faults) as cluster:
+            for fault, is_controller in itertools.product(faults, (False, True)):
                 rounds = [producer_pauses(cluster, libraries, fault, is_controller, args.fast_failover) for _ in range(args.rounds)]
                 for library, leaders in rounds[0]:
                     pauses_s = [round(pauses[library, leaders], 2) for pauses in rounds]

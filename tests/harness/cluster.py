@@ -14,7 +14,7 @@ import signal
 import uuid
 from collections.abc import Callable, Collection, Iterable
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 from tests.harness import traces
 from tests.harness.assertions import eq, one_line
@@ -197,7 +197,7 @@ class Cluster:
         node.prefix = tuple(self.links.command(i))
         return node
 
-    def __enter__(self) -> Cluster:
+    def __enter__(self) -> Self:
         self.start()
         return self
 
