@@ -93,7 +93,7 @@ class Reader:
             self.sees(line, flags)
 
     def sees_health(self) -> None:
-        self.sees("Cluster ... is healthy...")
+        self.sees("Cluster ... is healthy.")
 
     def next_block(self, **values: str) -> Block:
         """`values` replace the words in capitals."""

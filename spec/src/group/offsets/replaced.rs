@@ -8,7 +8,7 @@ pub(in crate::group) struct Replaced {
     at: TopicPartition,
     previous: Option<Committed>,
     /// Whether a transaction may have replaced `previous` in the committed part of the log. The
-    /// group no longer shows that if the change has discarded a pending offset, or deleted the group.
+    /// group no longer shows that once the change has discarded a pending offset or the group.
     is_unstable: bool,
 }
 

@@ -179,7 +179,9 @@ fn check_plugins(values: &Values) -> Result<(), ConfigError> {
     for (key, default) in [(PLUGIN_PREFIX, "rsm.config."), (METADATA_PREFIX, "rlmm.config.")] {
         if !is_default(key) {
             let rule = format!("Unsupported value for configuration {key}: It must be {default}");
-            let way_out = format!("Remove {key}, and begin those settings with {default} instead.");
+            let way_out = format!(
+                "Remove {key}, and rename the settings with that prefix to begin with {default}"
+            );
             return Err(error(values, key, rule, way_out));
         }
     }

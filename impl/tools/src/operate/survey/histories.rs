@@ -21,7 +21,7 @@ pub(super) fn of_controllers(quorum: &Quorum, commands: &Commands<'_>) -> Vec<Fi
         let (kind, remedy) = match trouble {
             TroubleKind::Contradicted => (
                 Kind::ControllerContradicted,
-                format!("The right one is usually that of the nodes whose disks did not change. Stop the others, and run {RESET}"),
+                format!("Unless you have recovered or restored the quorum on purpose, the nodes whose disks did not change usually have the right one. Stop the nodes with the wrong one, and run {RESET}"),
             ),
             TroubleKind::Strangers => (
                 Kind::ControllerStrangers,

@@ -457,7 +457,7 @@ pub(crate) struct Group {
     /// Whether it is known to have no offset. It then has no lag either.
     #[serde(skip)]
     pub(crate) has_no_offsets: bool,
-    /// The number of partitions of its topics that have records, but no offset. They are not in the lag.
+    /// The number of partitions of its topics that have records, but no offset, and so no lag.
     pub(crate) partitions_without_offset: usize,
     /// Whether it has members, but has not read records that have been waiting for too long.
     pub(crate) behind: bool,

@@ -6,7 +6,7 @@ use super::super::trouble::{ACCIDENTS_PAGE, TroubleKind};
 use super::{Answer, Controller};
 use crate::common::words::list;
 
-const KEEP_ONE_HISTORY: &str = "Only one history can stay. The right one is usually that of the nodes whose disks and lists of voters did not change. Stop the other nodes, correct their configuration, and run `kraftig quorum reset --config FILE --fetch-again` for each.";
+const KEEP_ONE_HISTORY: &str = "Unless you have recovered or restored the quorum on purpose, the right history is usually that of the nodes whose disks and lists of voters did not change. Stop the nodes with another one, correct their configuration, and run `kraftig quorum reset --config FILE --fetch-again` for each.";
 
 impl Answer {
     fn has(&self, kind: TroubleKind) -> bool {

@@ -58,7 +58,7 @@ fn absent(survey: &Survey, broker: &Broker, commands: &Commands<'_>) -> Option<F
         ),
         BrokerState::Down => (
             Kind::BrokerDown,
-            "Read its log, and start it again, for example with this command.",
+            "Read its log, and start it on its machine, for example like this.",
             START_COMMAND.to_owned(),
         ),
         BrokerState::Silent => (

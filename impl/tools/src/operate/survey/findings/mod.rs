@@ -93,7 +93,7 @@ pub(super) fn no_contact(
     let reasons = list(failures.iter().map(|(address, why)| format!("{address} {why}")));
     let sentence = details.unwrap_or_else(|| format!("No {role} responds: {reasons}"));
     let (advice, command) = if failures.iter().all(|(_, why)| why.is_refused()) {
-        (" Start it, for example with the command below.", START_COMMAND.to_owned())
+        (" Start it on its machine.", START_COMMAND.to_owned())
     } else {
         ("", commands.at_any_node("cluster cluster-id", ""))
     };
