@@ -126,7 +126,7 @@ class Nodes(Cluster):
 
 
 def inject(cluster: Nodes, node: Member, fault: str) -> None:
-    """Returns at once, except for a stall: Kafka does not fail over from one, so it has a fixed duration."""
+    """Returns at once, except for a stall: Kafka may not fail over from one, so it has a fixed duration."""
     {"killed": node.kill, "stopped": node.terminate, "frozen": node.pause, "unplugged": lambda: cluster.links.plug(node.node_id, False),
      "stalled": lambda: cluster.stall(node)}[fault]()
 

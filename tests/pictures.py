@@ -9,7 +9,7 @@ from tests.harness.programs import KRAFTIG_CHECK, ROOT, run
 from tests.operations.console_picture import show_console, show_records
 
 DIRECTORY = ROOT / "docs" / "pictures"
-WIDTH, HEIGHT = 1200, 766  # the overview ends below its nodes
+WIDTH, HEIGHT = 1200, 785  # the overview ends below its nodes
 SCALE = 1.5
 
 
