@@ -3,7 +3,7 @@
 Builds each commit in target/earlier from the history of this clone. Compares commands and flags, fields of JSON output, configuration keys with their
 defaults, and the APIs of both listeners, and opens a directory and a trace that the earlier build wrote. The earlier build must
 open a directory of this one, until its feature levels are raised. With commits that have the levels of Kafka 4.4, share groups and streams groups
-must survive a change of the build in both directions.
+must survive a change of the build in both directions. A cluster of the latest release is upgraded while clients run.
 
 The variable KRAFTIG_EARLIER names a binary to use instead of building one, with kraftig-check beside it.
 """
@@ -29,6 +29,7 @@ from tests.harness.node import Node
 from tests.harness.programs import KRAFTIG, KRAFTIG_CHECK, ROOT, run
 from tests.harness.topic_creations import admin
 from tests.harness.waiting import LIMIT_S, until
+from tests.kafka.mixed.test_migration import Operator
 from tests.releases import RELEASES
 
 pytestmark = pytest.mark.slow
@@ -214,6 +215,29 @@ def test_upgrade_of_a_node(earlier, tmp_path, step):
     step("APIs of the clients' listener", same_apis, was[0], now[0])
     step("APIs of the controllers' listener", same_apis, was[1], now[1])
     step("configuration keys and defaults", same_configurations, was[2], now[2])
+
+
+@pytest.mark.kafka  # for its clients
+@pytest.mark.parametrize("earlier", COMMITS[-1:], indirect=True)
+def test_upgrade_of_a_cluster_under_load(earlier, tmp_path):
+    """The nodes of the latest release are replaced one by one. No record or offset may be lost, and no record doubled."""
+    operator = Operator(tmp_path, "kraftig")
+    nodes = operator.cluster.nodes.values()
+
+    def all_nodes_run(program):
+        version = run(program, "--version").stdout.strip()
+        until(f"all nodes run {version}", lambda: f" {version}\n" in operator.shell("kraftig status", operator.cluster[4], "node", ok=False).stdout, every_s=0.5)
+
+    for node in nodes:
+        node.program = earlier.kraftig
+    operator.start()
+    all_nodes_run(earlier.kraftig)
+    operator.check()
+    for node in nodes:
+        node.program = KRAFTIG  # for its next start
+    operator.replace_all("kraftig")
+    all_nodes_run(KRAFTIG)
+    operator.finish()
 
 
 def metadata_version(node):

@@ -124,6 +124,12 @@ class Operator:
         self.workload.command("commit")
         print(f"from {before} to {kind}: the longest pause is {max(max(of_node.values()) for of_node in pauses.values()):.2f} s", flush=True)
 
+    def finish(self):
+        self.workload.finish()
+        history = self.workload.history
+        print(f"acknowledged: {sum(map(len, history.acknowledged.values()))} records, {len(history.transactions)} transactions; errors: {history.errors}")
+        eq([error for error in history.errors if error.startswith(("java:", "librdkafka:"))], [], "errors of the idempotent producers")
+
 
 @pytest.mark.slow
 @pytest.mark.kafka
@@ -135,10 +141,7 @@ def test_replacing_all_nodes_loses_and_doubles_nothing(tmp_path, kinds):
     operator.check()
     for kind in others:
         operator.replace_all(kind)
-    operator.workload.finish()
-    history = operator.workload.history
-    print(f"acknowledged: {sum(map(len, history.acknowledged.values()))} records, {len(history.transactions)} transactions; errors: {history.errors}")
-    eq([error for error in history.errors if error.startswith(("java:", "librdkafka:"))], [], "errors of the idempotent producers")
+    operator.finish()
 
 
 @pytest.mark.parametrize(("fault", "message"), [
