@@ -295,7 +295,7 @@ def test_the_list_of_searches_makes_the_models_due(clone):
 
 def test_a_release_needs_every_part_or_a_flag(clone):
     def release(*flags):
-        command = [clone.path / "packaging/release", *flags, clone.path / "target/files"]
+        command = [clone.path / "packaging/release", clone.path / "target/files", *flags]
         result = subprocess.run(command, env=clone.environment(), text=True, capture_output=True, timeout=LIMIT_S, check=False)
         return result.returncode, result.stderr
 
@@ -308,6 +308,7 @@ def test_a_release_needs_every_part_or_a_flag(clone):
     clone.run("--all", "models")
     status, message = release()
     assert (status, "Run 'bash .ci/run --all gate faults'" in message) == (1, True), message
+    assert release("--profile", "dev") == (status, message)
     assert release("--unchecked") == builds
     clone.run("--all", "gate", "faults")
     assert release() == builds

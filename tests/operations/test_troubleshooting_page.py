@@ -12,7 +12,7 @@ from tests.harness import namespaces
 from tests.harness.assertions import eq, has
 from tests.harness.damage import flip
 from tests.harness.disks import Disk
-from tests.harness.programs import run
+from tests.harness.programs import ROOT, run
 from tests.harness.records import batch, parse_batches
 from tests.harness.waiting import LIMIT_S, until
 from tests.harness.write_load import WriteLoad, read_numbers
@@ -39,6 +39,11 @@ def section(title, mount=None):
 
 def test_each_section_with_commands_is_followed():
     assert list(REMEDIES) == list(sections(PAGE))
+
+
+def test_the_addresses_are_those_of_the_example():
+    lists = re.findall(r"localhost:\d+(?:,localhost:\d+)+", (ROOT / PAGE).read_text())
+    assert set(lists) == {BOOTSTRAP, "localhost:9293,localhost:9295,localhost:9297"}
 
 
 def await_numbers(topic, numbers):
@@ -230,7 +235,13 @@ def damaged_files(reader):
     reader.types()
     await_numbers("orders", [*range(100), *range(200, 300)])
     reader.sees("! Offsets 100-199 of orders-0 are lost: ... given them up...")
-    reader.repeats("Started a scrub on brokers 1, 2 and 3.\n" + "".join(f"Broker {node} has verified ...: no ...damage...\n" for node in NODES))
+    reader.create("payments", "1:2:3")
+    reader.write("payments", range(10))
+    copy = reader.directory(3) / "payments-0" / FIRST_SEGMENT
+    until("broker 3 has the records", lambda: copy.exists() and len(list(parse_batches(copy.read_bytes()))) == 10)
+    flip(copy, 70)
+    scrub = reader.next_block()
+    reader.shell.follow(Block(scrub.commands, "...\n" + re.sub(r"\d+ KiB", "...", scrub.shown).replace("\n", "\n...\n")))
 
 
 @section("Restore deleted segments")
