@@ -46,13 +46,23 @@ pub(super) fn log_waits(image: &Image, mut waiting: Vec<Waiting>) -> bool {
         };
         let logs = waiting.iter().map(|it| (it.topic_id, it.partition, it.most_complete));
         tracing::warn!(
-            "Waiting for {} to elect leaders for {}, for {waited_s} s so far. {limit}. An unclean election would lose any acknowledged records from these offsets on: {}",
+            "Waiting for {} to elect leaders for {}, for {waited_s} s so far. {limit}{}: {}",
             brokers(missing),
             partitions(waiting.len()),
+            risk_of_election(&waiting),
             listed(image, logs)
         );
     }
     is_logged || !waiting.is_empty()
+}
+
+/// Returns nothing if no replica could be elected, as while all brokers are being stopped.
+fn risk_of_election(waiting: &[&Waiting]) -> &'static str {
+    if waiting.iter().any(|it| it.most_complete.is_some()) {
+        ". An unclean election would lose any acknowledged records from these offsets on"
+    } else {
+        ""
+    }
 }
 
 /// Logs the partitions that still wait although all former candidates and all running brokers have
@@ -107,4 +117,25 @@ fn partitions(count: usize) -> String {
 fn brokers(ids: &[NodeId]) -> String {
     let names: Vec<_> = ids.iter().map(NodeId::to_string).collect();
     format!("{} {}", if ids.len() == 1 { "broker" } else { "brokers" }, names.join(", "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_possible_election_is_a_risk() {
+        let offline = Waiting {
+            topic_id: TopicId::default(),
+            partition: 0,
+            missing: vec![NodeId(1)],
+            pending: Vec::new(),
+            waited_ms: MIN_LOGGED_WAIT_MS,
+            remaining_ms: None,
+            most_complete: None,
+        };
+        let online = Waiting { most_complete: Some((NodeId(2), Offset(5))), ..offline.clone() };
+        assert_eq!(risk_of_election(&[&offline]), "");
+        assert!(risk_of_election(&[&offline, &online]).contains("would lose"));
+    }
 }
