@@ -32,6 +32,7 @@ NO_IDS = (-1, "AAAAAAAAAAAAAAAAAAAAAA", "AAAAAAAAAAAAAAAAAAAAAQ")  # none, unass
 # broker leads by topic id, which is random).
 UNORDERED = {"features", "endPoints"}
 UNORDERED_RUNS = {"CONFIG_RECORD", "PARTITION_CHANGE_RECORD"}
+PRODUCER_IDS_PER_BLOCK = 1000
 # Only the registrations of kraftig's nodes list it.
 OWN_FEATURE = {"name": "kraftig.log.comparison", "minSupportedVersion": 0, "maxSupportedVersion": 1}
 
@@ -60,6 +61,8 @@ def comparable(text: str, is_of_kafka: bool) -> list[str]:
     found = [record._replace(data=walk(record.data)) for record in records(text) if record.kind != "NO_OP_RECORD"]
     if is_of_kafka:
         found = without_retries(found)
+    else:
+        found = with_producer_ids_from_zero(found)
     lines: list[str] = []
     for kind, version, epoch, data in with_one_return(without_clean_restarts(with_early_cordons(found))):
         line = f"{kind} v{version} epoch {epoch} {json.dumps(data)}"
@@ -92,6 +95,19 @@ def without_retries(found: Iterable[Record]) -> list[Record]:
     for record in found:
         if not (record.kind.startswith("REGISTER_") and record in out):
             out.append(record)
+    return out
+
+
+def with_producer_ids_from_zero(found: Iterable[Record]) -> list[Record]:
+    """kraftig begins at a random block. All later blocks must follow it as in Kafka."""
+    out: list[Record] = []
+    first = None
+    for record in found:
+        if record.kind == "PRODUCER_IDS_RECORD":
+            end = record.data["nextProducerId"]
+            first = (end // PRODUCER_IDS_PER_BLOCK - 1) * PRODUCER_IDS_PER_BLOCK if first is None else first
+            record = record._replace(data=record.data | {"nextProducerId": end - first})
+        out.append(record)
     return out
 
 
