@@ -150,7 +150,7 @@ def test_the_commands_of_the_page(tmp_path):
         before_backup = set(busy.acknowledged)
         follow("Back up without a stop", busy, group)
     # All replicas start as after a crash, and do lack acknowledged records.
-    observer.permit("KraftigUncleanElection", "Elected leaders that were not in sync")
+    observer.permit("KraftigUncleanElection", "Elected leaders that were not in sync", "after an unclean election. Acknowledged records")
     restore_snapshots = take("Restore a backup without a stop")
     quietly(restore_snapshots)
 

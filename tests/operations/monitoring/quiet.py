@@ -21,10 +21,10 @@ class Observer:
         self.prometheus, self.logs = Prometheus(directory, targets, at_once=False, interval_s=1), logs
         self.permitted_alerts, self.permitted_messages = set(OF_MACHINE), []
 
-    def permit(self, alert, message):
-        """Accepts an alert and a log message from now on, because they are true."""
+    def permit(self, alert, *messages):
+        """Accepts an alert and log messages from now on, because they are true."""
         self.permitted_alerts.add(alert)
-        self.permitted_messages.append(message)
+        self.permitted_messages += messages
 
     def assert_quiet(self, procedure, *loads):
         """Call it after a procedure. Most alerts wait for longer than a test runs, so none may remain pending either."""
