@@ -101,6 +101,7 @@ def staggered_snapshots(nodes: Deployment) -> dict[str, Outcome]:
     """All nodes are restored, each from a later moment than the one before. A controller without a broker is the first."""
     def take() -> dict[int, Path]:
         copies = {}
+        before.update({topic.name: len(topic.written) for topic in topics})
         for i in nodes.nodes:
             copies[i] = nodes.snapshot(i)
             for topic in topics:
@@ -110,8 +111,13 @@ def staggered_snapshots(nodes: Deployment) -> dict[str, Outcome]:
         return copies
 
     topics = nodes.create_filled("snapshots", 2)
+    before = {topic.name: len(topic.written) for topic in topics}
+    at_first = before.copy()
     nodes.restore(nodes.without_change(take))
-    return nodes.observe(topics, nodes.starts())
+    outcomes = nodes.observe(topics, nodes.starts())
+    for name in before:  # a run that had to repeat the snapshots has written more
+        nodes.received[name] -= before[name] - at_first[name]
+    return outcomes
 
 
 def two_passes_of_rsync(nodes: Deployment) -> dict[str, Outcome]:
