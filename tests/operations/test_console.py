@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
 import pytest
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 from tests.checker.browser import Browser
 from tests.harness.assertions import has
@@ -648,7 +648,14 @@ def test_apache_kafka(browser, tmp_path):
     produce(node.bootstrap, "orders", orders(range(60)))
     member = Consumer({"bootstrap.servers": node.bootstrap, "group.id": "readers", "enable.auto.commit": False})
     defer(member.close)
-    member.commit(offsets=[TopicPartition("orders", 0, 5)], asynchronous=False)
+
+    def commits():
+        try:
+            return member.commit(offsets=[TopicPartition("orders", 0, 5)], asynchronous=False)
+        except KafkaException as error:
+            assert error.args[0].code() in (KafkaError.COORDINATOR_LOAD_IN_PROGRESS, KafkaError.NOT_COORDINATOR), error
+            return None
+    until("Kafka has loaded the partition of the group", commits)
     console = Console.of(browser, node.bootstrap)
     for path, parameters, selector, expected in [
         ("", {}, ".verdict h1", ["Healthy"]),
