@@ -227,6 +227,7 @@ optimized_searches() {
     step 'simulation of 100 seeds with accidents' "$KRAFTIG_SIMULATE" --accidents --seeds 100
     step 'simulation of 100 seeds of each lasting fault' "$KRAFTIG_SIMULATE" --lasting --seeds 100
     step 'simulation of 5 clusters with each lasting fault' "$KRAFTIG_SIMULATE" --cluster --lasting --seeds 5
+    step 'simulation of a gap in the last in-sync replica' "$KRAFTIG_SIMULATE" --cluster --first-seed 2348007817 --seeds 1
     step 'simulation of failed reads of segments' "$KRAFTIG_SIMULATE" --cluster --file-errors --first-seed 2 --seeds 2
     step 'the driver follows paths of the model' "$KRAFTIG_SIMULATE" --paths
     step 'simulation of 100 clusters' "$KRAFTIG_SIMULATE" --cluster --seeds 100

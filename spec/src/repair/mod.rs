@@ -54,7 +54,9 @@ pub(crate) use containment::{Disk, Outlook, Phase};
 pub use epoch_scan::EpochScan;
 pub use excerpt::{AbortCheck, is_in_place};
 pub use holes::Holes;
-pub use notice::{Doubts, LostEnd, Remains, Repeats, Rereads, ValidFile, gap_is_hole, log_start};
+pub use notice::{
+    Doubts, LostEnd, Remains, Repeats, Rereads, ValidFile, gap_is_hole, log_start, truncates_at_gap,
+};
 pub use own_file::{OwnFile, Reading};
 pub use replica::committed_cut;
 pub use scan::Scan;

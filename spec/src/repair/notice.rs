@@ -5,7 +5,8 @@ use std::ops::Range;
 use kraftig_mutable::mutable;
 use serde::{Deserialize, Serialize};
 
-use crate::types::Offset;
+use crate::controller::{Image, Partition, is_compared};
+use crate::types::{NodeId, Offset};
 
 /// What a log had before it lost its end. This is stored before the checkpoints are lowered to the
 /// new end, and stays until [`Verdict::forgets_lost_end`](super::Verdict::forgets_lost_end).
@@ -60,6 +61,26 @@ pub fn log_start(listed: Option<Offset>, checkpoint: Offset, first_segment: Offs
 /// Compaction has reached `compacted_end`.
 pub fn gap_is_hole(gap: &Range<Offset>, recovery_point: Offset, compacted_end: Offset) -> bool {
     (compacted_end..recovery_point).contains(&gap.start) && recovery_point < gap.end
+}
+
+/// Returns whether `replica` truncates its log at a gap that a crash has left after the recovery
+/// point. A power loss may have taken the end of a segment, and left the next one.
+///
+/// Replication compares only the ends and the epochs of logs. So a follower would never fetch the
+/// records of the gap, and as a leader the replica would leave them to the followers that have
+/// them. After the truncation, the power loss has only cost the end of the log.
+///
+/// The only replica cannot differ from another one, and keeps its later records. So does a replica
+/// that may lead without a comparison, unless it `has_recovery_point`: nothing else shows that the
+/// gap is not the work of compaction, which may precede most of the log.
+pub fn truncates_at_gap(
+    image: &Image,
+    partition: &Partition,
+    replica: NodeId,
+    has_recovery_point: bool,
+) -> bool {
+    partition.replicas.len() > 1
+        && (has_recovery_point || partition.will_follow(replica) || is_compared(image, partition))
 }
 
 /// What is left of a segment with holes.

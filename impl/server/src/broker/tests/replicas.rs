@@ -565,14 +565,21 @@ async fn raising_the_log_start_offset_delays_no_fetch() {
 }
 
 #[tokio::test]
-async fn only_a_follower_truncates_at_a_gap_between_segments() {
-    for (leader, end) in [(2, 2), (NODE.0, 5)] {
+async fn a_replica_truncates_at_a_gap_between_segments_unless_it_may_be_the_last_copy() {
+    // The leader, the number of replicas, whether a recovery point is stored, and the log's end.
+    let cases =
+        [(2, 2, false, 2), (NODE.0, 2, true, 2), (NODE.0, 2, false, 5), (NODE.0, 1, true, 5)];
+    for (leader, replicas, has_recovery_point, end) in cases {
         let mut node = Node::new();
         change(&mut node, 2, 5, &[2]);
         copy_from_leader(&node, 2, 5);
-        change(&mut node, leader, 6, &[leader]);
+        let mut changed = replicated(topic("r", 9, 1), leader, 6, &[leader]);
+        Arc::make_mut(changed.partitions.get_mut(&0).unwrap()).replicas.truncate(replicas);
+        node.change(|image| put(image, changed));
         let left = tempfile::tempdir().unwrap();
         copy(node.directory.path(), left.path());
+        let points = if has_recovery_point { "0\n1\nr 0 2\n" } else { "0\n0\n" };
+        std::fs::write(left.path().join("recovery-point-offset-checkpoint"), points).unwrap();
         let mut later = batch(1);
         set_base_offset_and_epoch(&mut later, 4, 6).unwrap();
         std::fs::write(left.path().join("r-0/00000000000000000004.log"), later).unwrap();
@@ -586,7 +593,8 @@ async fn only_a_follower_truncates_at_a_gap_between_segments() {
         replicas.apply(&Image::default(), &partial);
         assert!(replicas.close().is_empty());
         let node = node.on_what_is_left(left);
-        assert_eq!(partition(&node).take_log().unwrap().end_offset(), end);
+        let found = partition(&node).take_log().unwrap().end_offset();
+        assert_eq!(found, end, "leader {leader}, {replicas} replicas, {has_recovery_point}");
     }
 }
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use kraftig_host::hash::HashMap;
 use kraftig_log::{Log, LogError, partition_dir};
 use kraftig_spec::controller::{self, Image, Topic};
+use kraftig_spec::repair::truncates_at_gap;
 use kraftig_spec::types::{NodeId, TopicId};
 
 use super::creation::New;
@@ -25,20 +26,24 @@ pub(super) struct Found {
     pub(super) high_watermark: i64,
     /// The first offset at which a power loss may have taken batches from the middle of the log.
     pub(super) gap: Option<i64>,
+    /// Whether the checkpoint of its log directory had a recovery point for it.
+    pub(super) has_recovery_point: bool,
 }
 
 impl Found {
-    pub(super) fn unusable(path: &Path, why: Unusable) -> Self {
-        Self { path: path.to_owned(), log: Err(why), high_watermark: 0, gap: None }
+    /// Returns a replica without a gap, and without a recovery point in the checkpoint.
+    pub(super) fn new(path: PathBuf, log: Result<Log, Unusable>, high_watermark: i64) -> Self {
+        Self { path, log, high_watermark, gap: None, has_recovery_point: false }
     }
 
-    /// Truncates the log at its gap, so that a follower fetches what is missing. It would otherwise
-    /// rejoin the ISR without committed records. Only for a log that is not the last copy: the gap
-    /// may be harmless.
+    pub(super) fn unusable(path: &Path, why: Unusable) -> Self {
+        Self::new(path.to_owned(), Err(why), 0)
+    }
+
     fn truncate_at_gap(&mut self) -> Result<(), LogError> {
         if let (Some(gap), Ok(log)) = (self.gap, &mut self.log) {
             tracing::warn!(
-                "{} may have lost records at offset {gap}. It is truncated there, and fetches the rest from its leader",
+                "{} may have lost records at offset {gap}. It is truncated there, so that it cannot differ from the other replicas",
                 self.path.display()
             );
             log.truncate_to(gap, now_ms())?;
@@ -173,8 +178,7 @@ impl ReplicaManager {
         (topic, index, partition): (&Topic, i32, &controller::Partition),
         mut replica: Found,
     ) -> (Arc<LogDirectory>, Option<Opened>) {
-        // In a comparison, a log with a gap would pass for a complete one.
-        if (partition.will_follow(self.node_id) || controller::is_compared(image, partition))
+        if truncates_at_gap(image, partition, self.node_id, replica.has_recovery_point)
             && let Err(error) = replica.truncate_at_gap()
         {
             directory.fail(&error);

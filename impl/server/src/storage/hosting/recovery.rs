@@ -368,7 +368,8 @@ fn open(
         }
         let gaps = log.as_ref().map_or_default(Log::gaps_at_open);
         let gap = gaps.iter().copied().find(|gap| compacted.get(&key).is_none_or(|end| gap >= end));
-        found.insert(replica.index, Found { path: replica.path.clone(), log, high_watermark, gap });
+        let (path, has_recovery_point) = (replica.path.clone(), recovery_points.contains_key(&key));
+        found.insert(replica.index, Found { path, log, high_watermark, gap, has_recovery_point });
     }
     let is_here = |key: &(String, i32)| {
         found.get(&key.0).is_some_and(|it| it.contains_key(&key.1))

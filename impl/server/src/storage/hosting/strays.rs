@@ -181,7 +181,7 @@ fn take_back(directory: &LogDirectory, stray: &Path, new: &New<'_>) -> Found {
         // This removes the transactions that ended below the high watermark.
         log.last_stable_offset(high_watermark.min(log.end_offset()));
         disk::remove(&to.join(OFFSETS_FILE))?;
-        Ok(Found { path: to.clone(), log: Ok(log), high_watermark, gap: offset(GAP) })
+        Ok(Found { gap: offset(GAP), ..Found::new(to.clone(), Ok(log), high_watermark) })
     };
     reopen().unwrap_or_else(|error| {
         if !concerns_only_files(&error) {

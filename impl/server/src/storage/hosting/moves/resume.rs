@@ -149,7 +149,7 @@ fn finish_move(
     let path = directory.path.join(partition_dir::replica_name(&topic.name, index));
     if let Ok(Some(conflict)) = partition_dir::name_conflict(&path) {
         let log = Err(Unusable::Unopened { path: future.clone(), error: conflict.into() });
-        return Some(Found { log, path: future, high_watermark: 0, gap: None });
+        return Some(Found::new(future, log, 0));
     }
     let config = Arc::new(LogConfig::default());
     let offset = |name| {
@@ -187,5 +187,5 @@ fn finish_move(
     }
     let log = opened.map(|(log, _)| log);
     let log = log.map_err(|error| Unusable::Unopened { path: path.clone(), error });
-    Some(Found { log, path, high_watermark: offset(REPLICATION), gap: None })
+    Some(Found::new(path, log, offset(REPLICATION)))
 }
