@@ -106,6 +106,7 @@ def with_producer_ids_from_zero(found: Iterable[Record]) -> list[Record]:
         if record.kind == "PRODUCER_IDS_RECORD":
             end = record.data["nextProducerId"]
             first = (end // PRODUCER_IDS_PER_BLOCK - 1) * PRODUCER_IDS_PER_BLOCK if first is None else first
+            assert 0 < first < 2**30, f"the first block of producer ids begins at {first}"
             record = record._replace(data=record.data | {"nextProducerId": end - first})
         out.append(record)
     return out

@@ -569,12 +569,12 @@ async fn a_replica_truncates_at_a_gap_between_segments_unless_it_may_be_the_last
     // The leader, the number of replicas, whether a recovery point is stored, and the log's end.
     let cases =
         [(2, 2, false, 2), (NODE.0, 2, true, 2), (NODE.0, 2, false, 5), (NODE.0, 1, true, 5)];
-    for (leader, replicas, has_recovery_point, end) in cases {
+    for case @ (leader, copies, has_recovery_point, end) in cases {
         let mut node = Node::new();
         change(&mut node, 2, 5, &[2]);
         copy_from_leader(&node, 2, 5);
         let mut changed = replicated(topic("r", 9, 1), leader, 6, &[leader]);
-        Arc::make_mut(changed.partitions.get_mut(&0).unwrap()).replicas.truncate(replicas);
+        Arc::make_mut(changed.partitions.get_mut(&0).unwrap()).replicas.truncate(copies);
         node.change(|image| put(image, changed));
         let left = tempfile::tempdir().unwrap();
         copy(node.directory.path(), left.path());
@@ -593,8 +593,12 @@ async fn a_replica_truncates_at_a_gap_between_segments_unless_it_may_be_the_last
         replicas.apply(&Image::default(), &partial);
         assert!(replicas.close().is_empty());
         let node = node.on_what_is_left(left);
-        let found = partition(&node).take_log().unwrap().end_offset();
-        assert_eq!(found, end, "leader {leader}, {replicas} replicas, {has_recovery_point}");
+        let log = partition(&node).take_log().unwrap();
+        assert_eq!(log.end_offset(), end, "{case:?}");
+        // No later start may find a gap that stays.
+        assert!(end == 2 || log.flushed_offset() == end, "{case:?}");
+        let set_aside = if (leader, end) == (NODE.0, 2) { batch(1).len() } else { 0 };
+        assert_eq!(log.set_aside_bytes(), set_aside as u64, "{case:?}");
     }
 }
 

@@ -40,15 +40,29 @@ impl Found {
         Self::new(path.to_owned(), Err(why), 0)
     }
 
-    fn truncate_at_gap(&mut self) -> Result<(), LogError> {
+    /// Truncates the log at its gap. If it `may_be_last_copy`, the later records are set aside.
+    fn truncate_at_gap(&mut self, may_be_last_copy: bool) -> Result<(), LogError> {
         if let (Some(gap), Ok(log)) = (self.gap, &mut self.log) {
             tracing::warn!(
                 "{} may have lost records at offset {gap}. It is truncated there, so that it cannot differ from the other replicas",
                 self.path.display()
             );
+            if may_be_last_copy {
+                let mut bases = log.describe_segments().into_iter().map(|segment| segment.base.0);
+                log.set_aside_from(bases.find(|base| *base > gap).unwrap_or(gap), now_ms())?;
+            }
             log.truncate_to(gap, now_ms())?;
         }
         Ok(())
+    }
+
+    /// Moves the recovery point past the gaps that stay. A later start would otherwise truncate the
+    /// log there, with all records that were appended in between.
+    fn keep_gaps(&mut self) -> Result<(), LogError> {
+        match &mut self.log {
+            Ok(log) if !log.gaps_at_open().is_empty() => log.flush(now_ms()).map(drop),
+            _ => Ok(()),
+        }
     }
 
     /// Closes a log that was never served. One with a gap is not flushed: that would list its
@@ -178,9 +192,11 @@ impl ReplicaManager {
         (topic, index, partition): (&Topic, i32, &controller::Partition),
         mut replica: Found,
     ) -> (Arc<LogDirectory>, Option<Opened>) {
-        if truncates_at_gap(image, partition, self.node_id, replica.has_recovery_point)
-            && let Err(error) = replica.truncate_at_gap()
-        {
+        let truncates = replica.gap.is_some()
+            && truncates_at_gap(image, partition, self.node_id, replica.has_recovery_point);
+        if !truncates {
+            replica.keep_gaps().unwrap_or_else(|error| directory.fail(&error));
+        } else if let Err(error) = replica.truncate_at_gap(!partition.will_follow(self.node_id)) {
             directory.fail(&error);
             // A lack of descriptors or space leaves the directory in use. Even if the log ends at
             // the gap by now, its producers may not match its records.
