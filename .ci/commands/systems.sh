@@ -14,9 +14,9 @@ cross_compiler() { # installs Zig, which compiles the C of ring and zstd and has
     "$tools/venv/bin/pip" install -q ziglang==0.17.1
     cat >"$tools/cc" <<'END'
 #!/usr/bin/env bash
-# Cargo's build scripts name the target as Clang does, which Zig does not accept.
+# Cargo's build scripts name the target and its processor as Clang does, which Zig does not accept.
 arguments=()
-for argument; do [[ $argument = --target=* ]] || arguments+=("$argument"); done
+for argument; do [[ $argument = --target=* || $argument = -march=* ]] || arguments+=("$argument"); done
 exec "${0%/*}/venv/bin/python" -m ziglang cc -target "$ZIG_TARGET" "${arguments[@]}"
 END
     cat >"$tools/ar" <<'END'

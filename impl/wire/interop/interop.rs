@@ -80,7 +80,7 @@ fn kafka_protocol_agrees() {
 }
 
 /// The number of message versions that the library supports.
-const COMPARED_WITH_KAFKA_PROTOCOL: u64 = 216;
+const COMPARED_WITH_KAFKA_PROTOCOL: u64 = 224;
 
 macro_rules! kacrab_names {
     ($($name:ident = $theirs:ident,)*) => {

@@ -44,7 +44,7 @@ pub enum CompactionError {
     /// The log cannot be compacted.
     #[error(transparent)]
     Log(#[from] LogError),
-    /// The compaction was stopped by its [`Pace`].
+    /// The compaction was stopped by its [`Pace`](crate::Pace).
     #[error("the compaction was cancelled")]
     Ended,
     /// A record exceeds the limit of [`Compaction::limit_records`].

@@ -121,7 +121,7 @@ impl ReadSlice {
     }
 
     /// Like [`Self::send`]. If the file was truncated or cannot be read, the error
-    /// [contains](io::Error::downcast) a [`DiskError`]. Any other error is one of the socket.
+    /// contains a [`DiskError`], which `downcast` returns. Any other error is one of the socket.
     pub fn send_with_disk_errors(&self, socket: impl AsFd, from: usize) -> io::Result<usize> {
         let (position, len) = (self.position + from as u64, self.len - from);
         let file = match &self.source {
