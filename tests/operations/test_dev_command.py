@@ -6,6 +6,7 @@ import pty
 import signal
 import subprocess
 import sys
+from functools import partial
 
 import kraftig
 import pytest
@@ -90,6 +91,15 @@ def test_nothing_remains_after_a_signal(name, status, stubborn, tmp_path):
     assert process.wait(LIMIT_S) == status
     until("all processes have ended", lambda: all(map(has_ended, ids)))
     assert not list((tmp_path / "place").iterdir())
+
+
+def test_a_command_ends_if_the_supervisor_is_killed_as_it_starts():
+    """Whether the command or the supervisor runs first is a matter of chance, so this is repeated."""
+    for _ in range(20):
+        process = start("sh", "-c", "echo $$; kill -KILL $PPID; exec sleep 3600")
+        command = process.stdout.readline().strip()
+        assert process.wait(LIMIT_S) == -signal.SIGKILL
+        until("the command has ended", partial(has_ended, command))
 
 
 @pytest.mark.parametrize("end", ["typed", "SIGTERM", "SIGKILL"])

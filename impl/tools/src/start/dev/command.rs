@@ -15,7 +15,7 @@ use rustix::process::{Pid, Signal};
 use tokio::signal::unix::{self, SignalKind};
 
 use super::cluster::Cluster;
-use super::family::Family;
+use super::family::{Family, SharedGroup};
 use super::guard::Guard;
 use super::settings::{Settings, is_broker};
 
@@ -61,8 +61,9 @@ pub(super) async fn run(
         command.process_group(0);
     }
 
-    let (mut guard, mut ended) = (Guard::spawn()?, unix::signal(SignalKind::child())?);
-    let mut child = match command.spawn() {
+    let group = has_terminal.then(|| SharedGroup::current(format!("{DESCRIPTION}={description}")));
+    let (guard, mut ended) = (Guard::spawn()?, unix::signal(SignalKind::child())?);
+    let mut child = match guard.run(command, group.as_ref()) {
         Ok(child) => child,
         Err(error) => {
             out.warn(format!("Cannot run {}: {error}", program.display()));
@@ -70,13 +71,7 @@ pub(super) async fn run(
             return Ok(if is_missing { NOT_FOUND } else { NOT_EXECUTABLE }.into());
         }
     };
-    let command = Pid::from_child(&child);
-    let family = if has_terminal {
-        Family::in_this_group(command, format!("{DESCRIPTION}={description}"))
-    } else {
-        Family::in_own_group(command)
-    };
-    guard.watch(&family);
+    let family = Family::new(Pid::from_child(&child), group);
     let status = loop {
         if let Some(status) = child.try_wait()? {
             break status;

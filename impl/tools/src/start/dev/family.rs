@@ -14,21 +14,15 @@ pub(super) struct Family {
 }
 
 /// A group with other processes too, such as the calling script or the rest of a pipeline.
-struct SharedGroup {
+pub(super) struct SharedGroup {
     id: String,
     /// An entry of the environment that only the command has got, and that its children inherit.
     mark: String,
 }
 
 impl Family {
-    pub(super) fn in_own_group(command: Pid) -> Self {
-        Self { command, shared: None }
-    }
-
-    /// On a system without `/proc`, such a family is only the command.
-    pub(super) fn in_this_group(command: Pid, mark: String) -> Self {
-        let id = group_of("self").unwrap_or_default();
-        Self { command, shared: Some(SharedGroup { id, mark }) }
+    pub(super) fn new(command: Pid, shared: Option<SharedGroup>) -> Self {
+        Self { command, shared }
     }
 
     /// Sends a signal, unless the processes have ended. Stopped ones continue, to handle it.
@@ -58,13 +52,7 @@ impl Family {
         children.chain(test_kill_process(self.command).is_ok().then_some(self.command)).collect()
     }
 
-    pub(super) fn text(&self) -> String {
-        match &self.shared {
-            Some(SharedGroup { id, mark }) => format!("{} {id} {mark}", self.command),
-            None => self.command.to_string(),
-        }
-    }
-
+    /// Parses the command's id, a space, and the [text](SharedGroup::text) of its group, if any.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let mut parts = text.splitn(3, ' ');
         let command = parse_id(parts.next()?)?;
@@ -75,6 +63,15 @@ impl Family {
 }
 
 impl SharedGroup {
+    /// Returns the group of this process. Without `/proc`, a family in it is only the command.
+    pub(super) fn current(mark: String) -> Self {
+        Self { id: group_of("self").unwrap_or_default(), mark }
+    }
+
+    pub(super) fn text(&self) -> String {
+        format!("{} {}", self.id, self.mark)
+    }
+
     fn has_marked(&self, process: Pid) -> bool {
         let environment = || fs::read(format!("/proc/{process}/environ")).unwrap_or_default();
         group_of(process).as_ref() == Some(&self.id)

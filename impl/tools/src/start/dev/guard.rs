@@ -1,15 +1,16 @@
 //! A process that ends what remains of the command when the supervisor ends, even by SIGKILL.
 
-use std::io::{self, Write as _};
+use std::io::{self, PipeWriter, Write as _};
+use std::os::fd::AsFd as _;
 use std::os::unix::process::CommandExt as _;
-use std::process::{Child, Command, Stdio};
+use std::process::{self, Child, Command, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use kraftig_host::os;
 use rustix::process::Signal;
 
-use super::family::Family;
+use super::family::{Family, SharedGroup};
 
 /// The time between SIGTERM and SIGKILL.
 const GRACE: Duration = Duration::from_secs(3);
@@ -25,11 +26,19 @@ impl Guard {
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().map(Self)
     }
 
-    pub(super) fn watch(&mut self, family: &Family) {
-        if let Some(input) = &mut self.0.stdin {
-            // The command runs even if its guard has been killed.
-            let _ = input.write_all(family.text().as_bytes());
-        }
+    /// Starts the command. Its new process tells the guard its id before it executes the program,
+    /// because the supervisor may be killed before it learns that id.
+    #[allow(unsafe_code, reason = "no safe call runs between fork and exec")]
+    pub(super) fn run(
+        &self,
+        mut command: Command,
+        group: Option<&SharedGroup>,
+    ) -> io::Result<Child> {
+        let input = self.0.stdin.as_ref().ok_or(io::ErrorKind::BrokenPipe)?;
+        let mut input = PipeWriter::from(input.as_fd().try_clone_to_owned()?);
+        let group = group.map_or_default(SharedGroup::text);
+        // SAFETY: the closure neither allocates nor locks. It calls only `getpid` and `write`.
+        unsafe { command.pre_exec(move || write!(input, "{} {group}", process::id())) }.spawn()
     }
 }
 
@@ -40,7 +49,7 @@ impl Drop for Guard {
     }
 }
 
-/// The guard's own process. Only the supervisor has the other end of its standard input.
+/// The guard's own process. The end of the supervisor closes its standard input.
 pub(super) fn run() -> io::Result<()> {
     let Some(family) = Family::parse(&io::read_to_string(io::stdin())?) else { return Ok(()) };
     family.send(Signal::TERM);
