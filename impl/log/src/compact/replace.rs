@@ -119,6 +119,7 @@ impl Log {
         let at = self.segments.partition_point(|segment| segment.base < base);
         let end = at + new.sources.len();
         let is_there = new.truncations == self.truncations()
+            && new.patches == self.repairs.applied
             && self.is_compactable()
             && end < self.segments.len()
             && self.segments[at..end]

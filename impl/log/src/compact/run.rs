@@ -58,6 +58,7 @@ pub struct Compaction {
     config: Arc<LogConfig>,
     resources: Resources,
     truncations: u64,
+    patches: u32,
     dirty: Dirty,
     /// The position of the dirty part in its first segment.
     position: u32,
@@ -78,6 +79,8 @@ pub struct Compacted {
     pub(super) aborted: Vec<AbortedTransaction>,
     pub(super) sources: Vec<Source>,
     pub(super) truncations: u64,
+    /// A later patch may have restored records whose tombstones this segment lacks.
+    pub(super) patches: u32,
     pub(super) purged_end: Option<Offset>,
     /// The content of the file that [`prepare_purged`](Self::prepare_purged) has written.
     pub(super) prepared: Option<Purged>,
@@ -117,6 +120,7 @@ impl Log {
             config: self.config.clone(),
             resources,
             truncations: self.truncations(),
+            patches: self.repairs.applied,
             dirty: *dirty,
             position,
             aborted: self.transactions.aborted(&self.directory, self.holes(), all.start, &all)?,
@@ -200,6 +204,7 @@ impl Compaction {
                 aborted,
                 sources,
                 truncations: self.truncations,
+                patches: self.patches,
                 purged_end: self.filter.pass.take_purged(),
                 prepared: None,
             }));

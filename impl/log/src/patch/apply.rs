@@ -66,6 +66,12 @@ impl Patched {
     pub fn offsets(&self) -> Range<i64> {
         self.offsets.clone()
     }
+
+    /// Returns the base offset of the segment, unless it is known to be the one from before the
+    /// damage. It may then have records again that a compaction had removed.
+    pub fn changed_from(&self) -> Option<i64> {
+        (!self.restores_digest).then_some(self.origin.segment.start)
+    }
 }
 
 impl Log {

@@ -55,6 +55,34 @@ async fn offsets(node: &Node, partition: i32) -> Vec<i64> {
 }
 
 #[tokio::test]
+async fn records_that_a_repair_brings_back_are_compacted_again() {
+    let node = node();
+    // A repair leaves out whole batches that the segment lacked, but not single records.
+    let mut first = BatchBuilder::new(0, -1, now_ms());
+    first.push(Some(b"once"), Some(b"value"));
+    first.push(Some(b"a"), Some(b"value"));
+    node.produce_to(0, first.build().to_vec()).await;
+    fill(&node, 0).await;
+    let partition = node.replicas.find(TopicRef::Name("t"), 0).unwrap();
+    let uncompacted = partition.donate(0, usize::MAX).unwrap();
+    assert!(node.replicas.cleaner.compact_dirtiest(&*node.replicas).await);
+    let compacted = offsets(&node, 0).await;
+
+    let segment = node.directory.path().join("t-0/00000000000000000000.log");
+    let mut bytes = std::fs::read(&segment).unwrap();
+    *bytes.last_mut().unwrap() ^= 1;
+    std::fs::write(&segment, bytes).unwrap();
+    assert!(partition.donate(0, usize::MAX).is_err());
+    let mut patch = partition.begin_patch(0..i64::MAX).unwrap().unwrap();
+    assert!(patch.offer(&uncompacted.batches, uncompacted.high_watermark).unwrap());
+    partition.splice(patch, NodeId(2), Some(0), u64::MAX).unwrap().unwrap();
+    assert!(offsets(&node, 0).await.len() > compacted.len());
+
+    assert!(node.replicas.cleaner.compact_dirtiest(&*node.replicas).await);
+    assert_eq!(offsets(&node, 0).await, compacted);
+}
+
+#[tokio::test]
 async fn the_dirtiest_log_comes_first() {
     let mut node = node();
     fill(&node, 0).await;

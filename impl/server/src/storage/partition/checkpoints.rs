@@ -97,6 +97,11 @@ impl Partition {
             && (!cuts_committed || self.lower(&[REPLICATION], end))
     }
 
+    /// Lets the next compaction begin at `offset`, or before it.
+    pub(super) fn lower_compacted_offset(&self, offset: i64) -> bool {
+        self.lower(&[CLEANER], offset)
+    }
+
     /// Lowers the recovery point before records are written below it.
     pub(super) fn lower_recovery_point(&self, end: i64) -> bool {
         self.lower(&[RECOVERY_POINT], end)

@@ -210,6 +210,12 @@ impl Partition {
         if self.with_log(|log, _| log.has_unflushed_segments()) == Some(true) {
             self.flush(now)?;
         }
+        // A record that returns to the compacted part would outlive its tombstone. Giving records
+        // up has to work on a full disk too.
+        let is_lowered = patched.changed_from().is_none_or(|it| self.lower_compacted_offset(it));
+        if !is_lowered && donor.is_some() {
+            return Err(ErrorCode::KAFKA_STORAGE_ERROR);
+        }
         let offsets = patched.offsets();
         let removed = self.lock().change_traced_log(self, |log, traced| {
             let mut removed = log.holes().clone();
