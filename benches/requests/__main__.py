@@ -44,6 +44,7 @@ from tests.harness.programs import KRAFTIG
 
 CALLGRIND_SCALE = 1 / 20
 OTHER_FILES = 200  # that a node has open, in addition to one for each partition
+RESERVED_SHARE = 1 / 40  # of the limit of open files; a little more than a node keeps from its segments (docs/reference/limits.md)
 ALL_CASES: list[Case | Everyday] = [*CASES, *EVERYDAY]
 
 Measured = Iterator[tuple[str, Rounds]]  # with the name of each case
@@ -64,7 +65,7 @@ def run_beside_idle(running: list[Servers], cases: list[Case], base: Path, args:
             running.pop().cluster.kill()
         with attempt(case.name, failures):
             for servers in running:
-                servers.grow_idle(min(case.idle, raise_file_limit() - OTHER_FILES))
+                servers.grow_idle(min(case.idle, int(raise_file_limit() * (1 - RESERVED_SHARE)) - OTHER_FILES))
             rounds = measure_prepared([without, *running], case, args)
             for servers in running:
                 servers.check_idle()
