@@ -6,6 +6,7 @@ mod power_loss;
 mod producers;
 mod purges;
 mod put_back;
+mod repairs;
 mod verification;
 
 use std::collections::BTreeMap;
