@@ -142,6 +142,13 @@ impl Log {
             sources: sources.collect(),
         })
     }
+
+    /// Returns whether the log was neither truncated, damaged nor repaired since `compaction`
+    /// began. Otherwise it may have records before the compaction's end that this has not seen.
+    pub fn is_intact_since(&self, compaction: &Compaction) -> bool {
+        (compaction.truncations, compaction.patches) == (self.truncations(), self.repairs.applied)
+            && self.is_compactable()
+    }
 }
 
 impl Compaction {

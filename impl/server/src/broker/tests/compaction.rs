@@ -57,6 +57,7 @@ async fn offsets(node: &Node, partition: i32) -> Vec<i64> {
 #[tokio::test]
 async fn records_that_a_repair_brings_back_are_compacted_again() {
     let node = node();
+    let cleaner = &node.replicas.cleaner;
     // A repair leaves out whole batches that the segment lacked, but not single records.
     let mut first = BatchBuilder::new(0, -1, now_ms());
     first.push(Some(b"once"), Some(b"value"));
@@ -65,7 +66,12 @@ async fn records_that_a_repair_brings_back_are_compacted_again() {
     fill(&node, 0).await;
     let partition = node.replicas.find(TopicRef::Name("t"), 0).unwrap();
     let uncompacted = partition.donate(0, usize::MAX).unwrap();
-    assert!(node.replicas.cleaner.compact_dirtiest(&*node.replicas).await);
+    // This compaction passes all segments before the repair, and ends after it.
+    let due = cleaner.take_dirtiest(&*node.replicas).unwrap();
+    let (size, mut compaction) = cleaner.begin(&due).unwrap();
+    while compaction.next_segment(&mut |_| true).unwrap().is_some() {}
+    cleaner.put_back(&due, Err(CompactionError::Ended));
+    assert!(cleaner.compact_dirtiest(&*node.replicas).await);
     let compacted = offsets(&node, 0).await;
 
     let segment = node.directory.path().join("t-0/00000000000000000000.log");
@@ -77,8 +83,10 @@ async fn records_that_a_repair_brings_back_are_compacted_again() {
     assert!(patch.offer(&uncompacted.batches, uncompacted.high_watermark).unwrap());
     partition.splice(patch, NodeId(2), Some(0), u64::MAX).unwrap().unwrap();
     assert!(offsets(&node, 0).await.len() > compacted.len());
+    let result = cleaner.compact(&due, (size, compaction)).await;
+    assert!(matches!(result, Err(CompactionError::Ended)), "{result:?}");
 
-    assert!(node.replicas.cleaner.compact_dirtiest(&*node.replicas).await);
+    assert!(cleaner.compact_dirtiest(&*node.replicas).await);
     assert_eq!(offsets(&node, 0).await, compacted);
 }
 

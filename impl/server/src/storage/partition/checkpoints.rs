@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use kraftig_log::Compaction;
 use kraftig_log::checkpoint::{CLEANER, LOG_START, RECOVERY_POINT, REPLICATION};
 
 use super::Partition;
@@ -71,12 +72,13 @@ pub(super) fn store_starts(directory: &LogDirectory, partitions: &[&Partition]) 
 }
 
 impl Partition {
-    /// Writes the offset up to which the log is compacted. Fails if it no longer has these
-    /// `truncations`: the offset would make its new records count as compacted.
-    pub(in crate::storage) fn write_compacted_offset(&self, truncations: u64, offset: i64) -> bool {
+    /// Writes the offset up to which the log is compacted. Fails after a truncation, damage or a
+    /// repair during the `compaction`: the offset would make new records count as compacted.
+    pub(in crate::storage) fn write_compacted_offset(&self, compaction: &Compaction) -> bool {
         let mut checkpoints = self.directory.checkpoints();
-        // A deletion or truncation changes the entry after the log.
-        self.truncations() == Some(truncations) && checkpoints.set(CLEANER, [(self.name(), offset)])
+        // A deletion, a truncation or a repair changes the entry after the log shows its cause.
+        self.with_log(|log, _| log.is_intact_since(compaction)) == Some(true)
+            && checkpoints.set(CLEANER, [(self.name(), compaction.end())])
     }
 
     /// Stores the recovery point before the log is compacted up to `end`. A start after a crash

@@ -393,7 +393,7 @@ impl Cleaner {
             }
         }
         partition.request_listing();
-        if !partition.write_compacted_offset(due.truncations, compaction.end()) {
+        if !partition.write_compacted_offset(&compaction) {
             // Otherwise the log would be compacted again immediately.
             return Err(CompactionError::Ended);
         }
