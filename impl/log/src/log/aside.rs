@@ -1,5 +1,5 @@
-//! Keeps the files that [could not be read](kraftig_spec::repair::Reading) when the log loses
-//! their records. Such a file is renamed, and stays whole.
+//! Keeps the files that [could not be read](kraftig_spec::repair::Reading) or may be the last copy
+//! when the log loses their records. Such a file is renamed, and stays whole.
 
 use super::Log;
 use crate::disk::{self, DiskError};
@@ -18,7 +18,7 @@ impl Log {
     }
 
     /// Makes a restart or a truncation keep the segments with records from `offset` on, as it keeps
-    /// unread ones. A restart needs no space for that.
+    /// unread ones. That needs no space, unless a truncation cuts within one of them.
     pub fn keep_segments_from(&mut self, offset: i64) {
         if offset < self.end_offset() {
             for index in self.segment_at(offset.max(self.local_start()))..self.segments.len() {

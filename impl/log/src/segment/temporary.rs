@@ -142,8 +142,8 @@ impl Drop for Temporary {
 
 pub(crate) fn warn_of_aside(aside: &Path) {
     tracing::warn!(
-        "Kept a segment as {}, because it could not be read, or has more than was expected. Delete \
-         that file when you do not need it",
+        "Kept a segment as {}, because it may have records that the log lacks. Delete that file \
+         when you do not need it",
         aside.display()
     );
 }

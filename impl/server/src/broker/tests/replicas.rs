@@ -582,7 +582,7 @@ async fn a_replica_truncates_at_a_gap_between_segments_unless_it_may_be_the_last
         std::fs::write(left.path().join("recovery-point-offset-checkpoint"), points).unwrap();
         let mut later = batch(1);
         set_base_offset_and_epoch(&mut later, 4, 6).unwrap();
-        std::fs::write(left.path().join("r-0/00000000000000000004.log"), later).unwrap();
+        std::fs::write(left.path().join("r-0/00000000000000000004.log"), &later).unwrap();
         // A start that ends before it has the metadata decides nothing.
         assert!(super::open(left.path(), false).close().is_empty());
         // Nor does one that cannot read all of it.
@@ -596,9 +596,15 @@ async fn a_replica_truncates_at_a_gap_between_segments_unless_it_may_be_the_last
         let log = partition(&node).take_log().unwrap();
         assert_eq!(log.end_offset(), end, "{case:?}");
         // No later start may find a gap that stays.
-        assert!(end == 2 || log.flushed_offset() == end, "{case:?}");
-        let set_aside = if (leader, end) == (NODE.0, 2) { batch(1).len() } else { 0 };
-        assert_eq!(log.set_aside_bytes(), set_aside as u64, "{case:?}");
+        let points = node.directory.path().join("recovery-point-offset-checkpoint");
+        let points = std::fs::read_to_string(points).unwrap();
+        assert!(end == 2 || points.lines().any(|line| line == "r 0 5"), "{case:?}: {points}");
+        // The later segment is renamed, as a full disk has no space for a copy.
+        let files = std::fs::read_dir(log.directory()).unwrap().map(|file| file.unwrap().path());
+        let aside = files.filter(|path| path.extension().is_some_and(|it| it == "aside"));
+        let aside: Vec<_> = aside.map(|path| std::fs::read(path).unwrap()).collect();
+        let is_last_copy = (leader, end) == (NODE.0, 2);
+        assert_eq!(aside, Vec::from_iter(is_last_copy.then_some(later)), "{case:?}");
     }
 }
 

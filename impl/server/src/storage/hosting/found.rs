@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use kraftig_host::hash::HashMap;
+use kraftig_log::checkpoint::RECOVERY_POINT;
 use kraftig_log::{Log, LogError, partition_dir};
 use kraftig_spec::controller::{self, Image, Topic};
 use kraftig_spec::repair::truncates_at_gap;
@@ -49,7 +50,8 @@ impl Found {
             );
             if may_be_last_copy {
                 let mut bases = log.describe_segments().into_iter().map(|segment| segment.base.0);
-                log.set_aside_from(bases.find(|base| *base > gap).unwrap_or(gap), now_ms())?;
+                // Unlike a copy, this works on a full disk.
+                log.keep_segments_from(bases.find(|base| *base > gap).unwrap_or(gap));
             }
             log.truncate_to(gap, now_ms())?;
         }
@@ -58,11 +60,14 @@ impl Found {
 
     /// Moves the recovery point past the gaps that stay. A later start would otherwise truncate the
     /// log there, with all records that were appended in between.
-    fn keep_gaps(&mut self) -> Result<(), LogError> {
-        match &mut self.log {
-            Ok(log) if !log.gaps_at_open().is_empty() => log.flush(now_ms()).map(drop),
-            _ => Ok(()),
+    fn keep_gaps(&mut self, directory: &LogDirectory, name: Name) -> Result<(), LogError> {
+        if let Ok(log) = &mut self.log
+            && !log.gaps_at_open().is_empty()
+        {
+            let flushed = log.flush(now_ms())?;
+            directory.checkpoints().set(RECOVERY_POINT, [(name, flushed)]);
         }
+        Ok(())
     }
 
     /// Closes a log that was never served. One with a gap is not flushed: that would list its
@@ -195,7 +200,8 @@ impl ReplicaManager {
         let truncates = replica.gap.is_some()
             && truncates_at_gap(image, partition, self.node_id, replica.has_recovery_point);
         if !truncates {
-            replica.keep_gaps().unwrap_or_else(|error| directory.fail(&error));
+            let name = (topic.name.clone(), index);
+            replica.keep_gaps(directory, name).unwrap_or_else(|error| directory.fail(&error));
         } else if let Err(error) = replica.truncate_at_gap(!partition.will_follow(self.node_id)) {
             directory.fail(&error);
             // A lack of descriptors or space leaves the directory in use. Even if the log ends at
