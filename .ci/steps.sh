@@ -7,7 +7,7 @@
 # shellcheck disable=SC2034 # .ci/run goes through them
 parts=( # each is a function part_NAME
     gate optimized code libraries compatibility operations packages proofs checker models liveness simulation histories damage stores coverage
-    clients quorum faults directories kafka mixed-4.2 tiering load
+    clients quorum faults faults-kafka directories kafka mixed-4.2 tiering load
 )
 
 # system_steps MARKERS FOLDER...: for each folder of tests/, a step without Apache Kafka, and one with it.
@@ -409,7 +409,12 @@ part_quorum() {
 
 part_faults() {
     needs
-    always system_steps slow faults
+    always step 'tests/faults, slow' system_tests tests/faults -m 'slow and not kafka'
+}
+
+part_faults-kafka() {
+    needs
+    always step_with_kafka 'tests/faults, slow, with Kafka' system_tests tests/faults -m 'slow and kafka'
 }
 
 part_directories() {

@@ -10,7 +10,7 @@ jobs:
       matrix:
         part: [
           optimized, code, libraries, compatibility, operations, packages, proofs, checker, models, liveness, simulation,
-          histories, damage, stores, coverage, clients, quorum, faults, directories, kafka, mixed-4.2, tiering, load,
+          histories, damage, stores, coverage, clients, quorum, faults, faults-kafka, directories, kafka, mixed-4.2, tiering, load,
         ]
     runs-on: ubuntu-latest
     # The tests run as root on Debian 12, and create networks and disks of their own.
