@@ -169,7 +169,7 @@ fn follower() -> Node {
 }
 
 /// Lets the follower continue at offset 9, with a response to a fetch in `leader_epoch`.
-fn bootstrap(node: &Node, leader_epoch: i32) -> Result<(), ErrorCode> {
+fn bootstrap(node: &Node, leader_epoch: i32) -> Result<bool, ErrorCode> {
     let epochs = Epochs::from_entries(vec![(1, 1), (3, 5)]).unwrap();
     let outcome = Fetched::Tiered { log_start: Offset(1), end: Offset(9) };
     let answer = FetchAnswer { leader_epoch: Epoch(leader_epoch), offset: Offset(2), outcome };
@@ -179,7 +179,7 @@ fn bootstrap(node: &Node, leader_epoch: i32) -> Result<(), ErrorCode> {
 #[tokio::test]
 async fn a_follower_continues_behind_a_remote_segment_with_its_epochs() {
     let node = follower();
-    bootstrap(&node, 4).unwrap();
+    assert_eq!(bootstrap(&node, 4), Ok(true));
     let node = node.after_crash();
     assert_eq!(starts(&node), (1, 9));
     let position = FetchPosition { leader_epoch: 4, offset: 9, last_epoch: 3, log_start: 1 };
@@ -191,7 +191,7 @@ async fn a_follower_continues_behind_a_remote_segment_with_its_epochs() {
 #[tokio::test]
 async fn a_late_download_changes_nothing() {
     let mut node = follower();
-    bootstrap(&node, 3).unwrap();
+    assert_eq!(bootstrap(&node, 3), Ok(false));
     node.config("r", &[]);
     assert_eq!(bootstrap(&node, 4), Err(ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE));
     assert_eq!((starts(&node), next(&node).offset), ((0, 0), 2));

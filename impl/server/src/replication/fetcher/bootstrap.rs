@@ -175,8 +175,8 @@ impl Attempt {
             if let Some(Offset(first)) = kept {
                 partition.keep_segments_from(first)?;
             }
-            partition.take_remote_state(answer, &state)?;
-            if let Some(first) = kept {
+            let is_replaced = partition.take_remote_state(answer, &state)?;
+            if is_replaced && let Some(first) = kept {
                 partition.note_kept(own_end.0.abs_diff(first.0));
                 tracing::error!(
                     "Cannot upload the records of {}-{} from offset {first}, which the store may \

@@ -114,13 +114,14 @@ impl Partition {
         self.take_with(answer, records, None)
     }
 
-    /// Applies [`Fetched::Tiered`], with the state at the end of its segment. Blocks.
+    /// Applies [`Fetched::Tiered`], with the state at the end of its segment. Returns whether that
+    /// has replaced the log, which an outdated response does not. Blocks.
     pub(crate) fn take_remote_state(
         &self,
         answer: FetchAnswer,
         remote: &RemoteState,
-    ) -> Result<(), ErrorCode> {
-        self.take_with(answer, &[], Some(remote)).map(drop)
+    ) -> Result<bool, ErrorCode> {
+        self.take_with(answer, &[], Some(remote)).map(|taken| taken.is_new)
     }
 
     /// Applies a response so that the checkpoints never point beyond the end of the log.
