@@ -1,7 +1,6 @@
 """A client that measures latency, and groups of connections that make load. Each runs in its own process."""
 
 import errno
-import gc
 import itertools
 import multiprocessing
 import select
@@ -16,20 +15,17 @@ from tests.harness.codec import decode_response, encode_request
 from tests.harness.connection import Connection
 from tests.harness.records import batch
 
-FORK = multiprocessing.get_context("fork")
+SPAWN = multiprocessing.get_context("spawn")  # a fork could inherit a lock that a thread of an earlier test holds
 PAUSE_S = 0.005  # between two requests of the measuring client
 OPERATION_S = 60  # a bound against hanging
 CONNECTING = 500  # connections that a group opens at a time: fewer than the backlog of the node's listeners
 
 
-def _fork(function, *args):
+def _spawn(function, *args):
     """Runs a function in a new process, with the end of a pipe as its last argument. Returns the process and the other end."""
-    ours, theirs = FORK.Pipe()
-    process = FORK.Process(target=function, args=(*args, theirs), daemon=True)
-    # The child must not collect the garbage of earlier tests: a client of librdkafka crashes if it is destroyed without its threads.
-    gc.freeze()
+    ours, theirs = SPAWN.Pipe()
+    process = SPAWN.Process(target=function, args=(*args, theirs), daemon=True)
     process.start()
-    gc.unfreeze()
     theirs.close()
     defer(process.join)
     defer(process.kill)
@@ -40,7 +36,8 @@ class MeasuringClient:
     """Produces a record or requests metadata, one at a time, every few milliseconds; every twentieth time on a new connection."""
 
     def __init__(self, port, topic):
-        _, self.pipe = _fork(_measure, port, topic)
+        _, self.pipe = _spawn(_measure, port, topic)
+        self.take_results()  # waits until it runs
 
     def take_results(self):
         """Returns the latencies in ms and the errors since the last call."""
@@ -85,7 +82,7 @@ class Connections:
     """
 
     def __init__(self, port, count, frame, mode, seconds):
-        self.process, self.pipe = _fork(_connections, port, count, frame, mode, seconds)
+        self.process, self.pipe = _spawn(_connections, port, count, frame, mode, seconds)
 
 
 def await_load(*groups):
