@@ -27,6 +27,17 @@ def read(bootstrap, topic, partition):
     return list(map(int, run(*command).stdout.split()))
 
 
+def read_at_least(count, bootstrap, topic, partition):
+    return until("the last marker is written", lambda: len(numbers := read(bootstrap, topic, partition)) >= count and numbers)
+
+
+def finish(topic, producer):
+    """Ends a producer, and returns how many numbers it has written."""
+    output = producer.communicate("\n", LIMIT_S)[0]
+    eq(producer.returncode, 0, f"the status of {topic}")
+    return int(output.split()[-1])
+
+
 def end_offsets(bootstrap, topics):
     queries = [word for topic in topics for partition in range(PARTITIONS) for word in ("-t", f"{topic}:{partition}:-1")]
     output = run("kcat", "-m", LIMIT_S, "-b", bootstrap, "-Q", *queries, ok=False).stdout
@@ -81,12 +92,10 @@ def test_no_record_is_lost_or_doubled_and_no_producer_ends(tmp_path):
             await_writes()
             restart(cluster, signal, is_in_turn)
         await_writes()
-        for topic, producer in producers.items():
-            output = producer.communicate("\n", LIMIT_S)[0]
-            eq(producer.returncode, 0, f"the status of {topic}")
-            sent = int(output.split()[-1])
+        # All end before the first read, which takes a fetch for each segment. Meanwhile they would add more.
+        counts = {topic: finish(topic, producer) for topic, producer in producers.items()}
+        for topic, sent in counts.items():
             for partition in range(PARTITIONS):
                 expected = list(range(partition, sent, PARTITIONS))
-                until("the last marker is written", lambda at=(topic, partition), expected=expected: len(read(bootstrap, *at)) >= len(expected))
-                assert read(bootstrap, topic, partition) == expected, topic
+                assert read_at_least(len(expected), bootstrap, topic, partition) == expected, topic
             print(f"{topic}: {sent} records")
