@@ -28,7 +28,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from typing import Any
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from benches.compare.raw_reader import RawReader
@@ -45,6 +45,7 @@ IDLE_S = 5
 ACKS, UNCOUNTED_ACKS = 1000, 50
 E2E_RATE, E2E_S = 200, 5  # after one more second, which is not counted
 MEMBERS = 4
+LEADER_ERRORS = (KafkaError.NOT_LEADER_FOR_PARTITION, KafkaError.LEADER_NOT_AVAILABLE, KafkaError.OFFSET_NOT_AVAILABLE)
 
 
 def is_test(name: str) -> bool:
@@ -53,6 +54,19 @@ def is_test(name: str) -> bool:
 
 def payload(size: int = SIZE) -> bytes:
     return (b"0123456789abcdef" * (size // 16 + 1))[:size]
+
+
+def end_offset(consumer: Consumer, topic: str) -> int:
+    """Returns the end of partition 0. librdkafka does not repeat this request if the leader has changed."""
+    def watermarks() -> tuple[int, int] | None:
+        try:
+            return consumer.get_watermark_offsets(TopicPartition(topic, 0), timeout=LIMIT_S)
+        except KafkaException as error:
+            if error.args[0].code() not in LEADER_ERRORS:
+                raise
+            consumer.list_topics(topic, timeout=LIMIT_S)
+            return None
+    return until(f"{topic} returns its end offset", watermarks, LIMIT_S)[1]
 
 
 class Load:
@@ -138,7 +152,7 @@ class Load:
     def consume(self, size: int = SIZE) -> Result:
         start, count, misplaced = TopicPartition(self.topic(size), 0, 0), 0, 0
         with self.consumer({"auto.offset.reset": "earliest", "fetch.wait.max.ms": 100, "queued.min.messages": 1_000_000}) as consumer:
-            _, end = consumer.get_watermark_offsets(start, timeout=LIMIT_S)
+            end = end_offset(consumer, start.topic)
             cpu, started = working_s(*self.pids), time.perf_counter()
             consumer.assign([start])
             while count < end and time.perf_counter() < started + LIMIT_S:
@@ -151,7 +165,7 @@ class Load:
     def read(self, size: int = SIZE) -> Result:
         topic, (host, _, port) = self.topic(size), self.bootstrap.split(",")[0].rpartition(":")
         with self.consumer() as consumer:
-            _, end = consumer.get_watermark_offsets(TopicPartition(topic, 0), timeout=LIMIT_S)
+            end = end_offset(consumer, topic)
         with RawReader(int(port), topic, host) as reader:
             cpu, started = working_s(*self.pids), time.perf_counter()
             count = reader.read_until(end)
@@ -179,7 +193,7 @@ class Load:
                 if (record := consumer.poll(0.5)) and not record.error():
                     seconds.append((time.perf_counter_ns() - int(record.value())) / 1e9)
         with self.consumer({"fetch.wait.max.ms": 500}) as consumer, ThreadPoolExecutor() as threads:
-            consumer.assign([TopicPartition(topic, 0, consumer.get_watermark_offsets(TopicPartition(topic, 0), timeout=LIMIT_S)[1])])
+            consumer.assign([TopicPartition(topic, 0, end_offset(consumer, topic))])
             consumer.poll(0.5)
             producer.list_topics(topic, timeout=LIMIT_S)
             started = time.perf_counter()
