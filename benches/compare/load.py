@@ -64,6 +64,7 @@ def end_offset(consumer: Consumer, topic: str) -> int:
         except KafkaException as error:
             if error.args[0].code() not in LEADER_ERRORS:
                 raise
+            print(f"{topic}: {error.args[0].name()}, asking again", file=sys.stderr)
             consumer.list_topics(topic, timeout=LIMIT_S)
             return None
     return until(f"{topic} returns its end offset", watermarks, LIMIT_S)[1]
