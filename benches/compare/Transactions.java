@@ -24,10 +24,15 @@ class Transactions {
                     producer.send(new ProducerRecord<>(args[1], value));
                 }
                 long commits = System.nanoTime();
+                // Otherwise a sender thread that is preempted can send the commit before the records.
+                producer.flush();
                 producer.commitTransaction();
                 long ended = System.nanoTime();
                 took.append(ended - began).append(' ').append(ended - commits).append('\n');
             }
+        } catch (RuntimeException error) { // the launcher of source files cannot print Kafka's, which have no stack trace
+            error.printStackTrace();
+            System.exit(1);
         }
         System.out.print(took);
     }
