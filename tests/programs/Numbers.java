@@ -35,6 +35,7 @@ class Numbers {
                     Thread.sleep(2);
                 }
                 if (isTransactional) {
+                    producer.flush(); // otherwise a sender thread that is preempted can send the commit before the records
                     untilDone(producer::commitTransaction);
                 }
             }
