@@ -122,7 +122,7 @@ describe_files() { # fails if a file cannot be read
         done
         printf '%s\0' "${regular[@]}" | xargs -0 sha256sum --
     } || return 1
-    for file in "${programs[@]}"; do
-        if [ -e "$file" ]; then sha256sum <"$file" || return 1; else echo missing; fi
+    for file in "${programs[@]}"; do # each has up to 200 MB, and b2sum is the faster hash
+        if [ -e "$file" ]; then b2sum <"$file" || return 1; else echo missing; fi
     done
 }
