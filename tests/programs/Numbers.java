@@ -39,6 +39,9 @@ class Numbers {
                     untilDone(producer::commitTransaction);
                 }
             }
+        } catch (RuntimeException error) { // the launcher of source files cannot print Kafka's, which have no stack trace
+            error.printStackTrace();
+            System.exit(1);
         }
         System.out.println(sent);
     }
